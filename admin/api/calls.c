@@ -142,7 +142,7 @@ const struct admin_call admin_calls[] = {
     {POST("/recovery/take-over", NULL, disaster_call_take_over)},
     {POST("/recovery/data", NULL, disaster_call_data), .members = {M("give_up", FLAG, 0), M("no_early_start", FLAG, 0)}},
     {GET(NULL, NULL, disaster_call_held), AT(NODE, "held"), .early = true, .members = {M("node", COUNT, ADMIN_REQUIRED)}},
-    {GET(NULL, NULL, disk_census_page), AT(NODE, "disks"), .members = {M("device", COUNT, ADMIN_REQUIRED), M("from", TEXT, ADMIN_REQUIRED)}},
+    {GET(NULL, NULL, disk_census_page), AT(NODE, "disks"), .members = {M("device", COUNT, ADMIN_REQUIRED), M("from", TEXT, ADMIN_REQUIRED), M("slots", LIST, 0)}},
     {GET(NULL, NULL, disk_maintenance_report), AT(NODE, "disk-totals")},
     {POST(NULL, "/nodes/reload", node_reload), AT(NODE, "reload"), .members = {M("node", COUNT, ADMIN_REQUIRED)}},
 

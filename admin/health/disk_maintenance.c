@@ -1,5 +1,6 @@
 /* admin/health/disk_maintenance.c - see disk_maintenance.h.
  *
+ * A pass judges every disk from memory, and reads only those whose shards have changed.
  * Two proxies that both take themselves for the first only repeat each other's work. */
 #include "admin/health/disk_maintenance.h"
 
@@ -15,7 +16,9 @@
 #include "admin/backup/control/reconcile.h"
 #include "admin/policies/map_policy.h"
 #include "admin/services.h"
+#include "cluster/version.h"
 #include "proxy/block/disk/usage.h"
+#include "storage/row/shard_watch.h"
 
 GAUGE(disk_needed_bytes, "Bytes that virtual disks, snapshots and clones can read. One proxy reports them.");
 GAUGE(disk_snapshot_bytes, "Of these, bytes that only snapshots and their clones can read.");
@@ -35,18 +38,31 @@ enum {
     CALL_MS = 10 * 1000
 };
 
+struct known_disk {
+    struct disk_id id;
+    struct disk_sample *sample; /* NULL: it has to be read. */
+    uint64_t stamp;             /* Of the watch, before the sample was read. */
+    bool gone;
+    bool waiting; /* It has had work since 'since', in this epoch and with this owner. */
+    uint32_t owner;
+    uint64_t epoch;
+    int64_t since;
+};
+
 struct disk_maintenance {
     struct cloud *cloud;
     struct periodic job;
     int64_t next_pass;
     int64_t next_urgent_pass; /* If drives become nearly full meanwhile. */
     struct disk_totals totals;
-    json_t *waiting; /* By disk: its epoch and owner, and since when it has had work in that state. */
+    struct shard_watch *watch;
+    uint64_t census_stamp;    /* Of the watch, before the last census that was whole. */
+    struct known_disk *disks; /* In the order of their IDs. */
+    size_t count;
 };
 
 struct pass {
     struct disk_totals totals;
-    json_t *waiting;
     struct outage_data by_policy[POLICIES_MAX];
     int64_t working_ns;
     bool urgent;
@@ -60,20 +76,91 @@ static void publish(struct disk_maintenance *m, struct disk_totals totals)
     m->totals = totals;
 }
 
-/* Notes that the disk has work. Returns whether it has been left alone for long enough. */
-static bool has_waited(const struct disk_maintenance *m, struct pass *pass, const char *name,
-                       const struct disk_usage *usage)
+static int compare_ids(const void *a, const void *b)
 {
-    const json_t *before = json_object_get(m->waiting, name);
-    int64_t now = env_now(m->cloud->env), since = now;
+    return memcmp(&((const struct known_disk *)a)->id, &((const struct known_disk *)b)->id,
+                  sizeof(struct disk_id));
+}
 
-    if (before && json_number_of(before, "epoch") == (json_int_t)usage->epoch &&
-        json_number_of(before, "owner") == usage->owner)
-        since = json_number_of(before, "since");
-    json_object_set_new(pass->waiting, name,
-                        json_pack("{s:I, s:I, s:I}", "epoch", (json_int_t)usage->epoch, "owner",
-                                  (json_int_t)usage->owner, "since", (json_int_t)since));
-    return now - since >= CLOSED_MS * NS_PER_MS;
+static int add_disks(struct disk_maintenance *m, json_t *ids)
+{
+    size_t known = m->count;
+    struct known_disk *disks = reallocarray(m->disks, known + json_object_size(ids) + 1, sizeof *disks);
+
+    if (!disks)
+        return -ENOMEM;
+    m->disks = disks;
+    for (void *at = json_object_iter(ids); at; at = json_object_iter_next(ids, at)) {
+        const struct known_disk disk = {.id = disk_id_of(json_object_iter_key(at))};
+
+        if (!bsearch(&disk, disks, known, sizeof *disks, compare_ids))
+            disks[m->count++] = disk;
+    }
+    if (m->count > known)
+        qsort(disks, m->count, sizeof *disks, compare_ids);
+    return 0;
+}
+
+/* Returns whether all disks are known now. */
+WAITS static bool find_new_disks(struct disk_maintenance *m)
+{
+    if (cluster_at_least(m->cloud, RELEASE_0_6))
+        shard_watch_poll(m->watch);
+    uint64_t stamp = shard_watch_stamp(m->watch);
+    json_t *ids = json_object();
+    bool whole =
+        ids && disk_census_changed(m->cloud, m->watch, m->census_stamp, ids, &(struct error){0}) == 0;
+
+    whole = add_disks(m, ids) == 0 && whole;
+    json_decref(ids);
+    if (whole)
+        m->census_stamp = stamp;
+    return whole;
+}
+
+static void forget_gone_disks(struct disk_maintenance *m)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < m->count; i++)
+        if (!m->disks[i].gone)
+            m->disks[kept++] = m->disks[i];
+    m->count = kept;
+}
+
+static void forget_all_disks(struct disk_maintenance *m)
+{
+    for (size_t i = 0; i < m->count; i++)
+        disk_sample_free(m->disks[i].sample);
+    free(m->disks);
+    m->disks = NULL;
+    m->count = 0;
+    m->census_stamp = 0;
+}
+
+WAITS static int refresh_sample(struct disk_maintenance *m, struct known_disk *disk)
+{
+    struct cloud *cloud = m->cloud;
+
+    if (disk->sample && !shard_watch_changed(m->watch, disk->id.bytes, disk->stamp))
+        return 0;
+    disk->sample = disk_sample_free(disk->sample);
+    disk->stamp = shard_watch_stamp(m->watch);
+    int rc = disk_sample_read(cloud->services->disks, &disk->id, env_now(cloud->env) + CALL_MS * NS_PER_MS,
+                              &disk->sample);
+    disk->gone = rc == -ENOENT;
+    return rc;
+}
+
+/* Notes whether the disk has work. Returns whether it has been left alone with that work for long enough. */
+static bool has_waited(struct known_disk *disk, const struct disk_usage *usage, int64_t now)
+{
+    if (!disk->waiting || disk->epoch != usage->epoch || disk->owner != usage->owner)
+        disk->since = now;
+    disk->waiting = usage->due;
+    disk->epoch = usage->epoch;
+    disk->owner = usage->owner;
+    return usage->due && now - disk->since >= CLOSED_MS * NS_PER_MS;
 }
 
 /* Asking an owner that is down would only take time. */
@@ -84,16 +171,18 @@ static bool owner_may_answer(const struct cloud *cloud, uint32_t owner)
     return node == cloud->plan->node_id || node_answers(cloud, node);
 }
 
-WAITS static int visit(struct disk_maintenance *m, struct pass *pass, const char *name)
+WAITS static int visit(struct disk_maintenance *m, struct pass *pass, struct known_disk *disk)
 {
     struct cloud *cloud = m->cloud;
-    struct disk_id id = disk_id_of(name);
-    struct disk_usage usage;
     struct error err = {0};
-    int rc = disk_usage(cloud->services->disks, &id, env_now(cloud->env) + CALL_MS * NS_PER_MS, &usage, NULL);
+    char name[UUID_TEXT_MAX];
+    int rc = refresh_sample(m, disk);
 
-    if (rc)
+    if (rc) {
+        disk->waiting = false;
         return rc == -ENOENT ? 0 : rc;
+    }
+    struct disk_usage usage = disk_sample_usage(cloud->services->disks, disk->sample);
     pass->totals.needed_bytes += usage.needed_bytes;
     pass->totals.snapshot_bytes += usage.snapshot_bytes;
     pass->totals.reclaimable_bytes += usage.reclaimable_bytes;
@@ -102,12 +191,13 @@ WAITS static int visit(struct disk_maintenance *m, struct pass *pass, const char
         usage.needed_bytes > usage.snapshot_bytes ? usage.needed_bytes - usage.snapshot_bytes : 0;
     data->garbage_bytes += usage.reclaimable_bytes;
     pass->urgent = pass->urgent || usage.urgent;
-    if (!usage.due || !has_waited(m, pass, name, &usage) || !owner_may_answer(cloud, usage.owner))
+    if (!has_waited(disk, &usage, env_now(cloud->env)) || !owner_may_answer(cloud, usage.owner))
         return 0;
 
     int64_t began = env_now(cloud->env);
+    uuid_text(disk->id.bytes, name);
     disk_owners_charge_task(cloud, name);
-    rc = disk_maintain(cloud->services->disks, &id, usage.epoch, began + TURN_MS * NS_PER_MS, &err);
+    rc = disk_maintain(cloud->services->disks, &disk->id, usage.epoch, began + TURN_MS * NS_PER_MS, &err);
     task_charge_like(FLOW_SYSTEM);
     if (rc != -EBUSY)
         pass->working_ns += env_now(cloud->env) - began;
@@ -120,17 +210,14 @@ WAITS static int visit(struct disk_maintenance *m, struct pass *pass, const char
 WAITS static int64_t run_pass(struct disk_maintenance *m)
 {
     struct cloud *cloud = m->cloud;
-    struct pass pass = {.waiting = json_object()};
+    struct pass pass = {0};
     int64_t began = env_now(cloud->env);
-    json_t *ids = json_object();
 
-    pass.totals.known = ids && disk_census(cloud, ids, &(struct error){0}) == 0;
-    for (void *at = json_object_iter(ids); at && !cloud->stopping; at = json_object_iter_next(ids, at))
-        if (visit(m, &pass, json_object_iter_key(at)))
+    pass.totals.known = find_new_disks(m);
+    for (size_t i = 0; i < m->count && !cloud->stopping; i++)
+        if (visit(m, &pass, &m->disks[i]))
             pass.totals.known = false;
-    json_decref(ids);
-    json_decref(m->waiting);
-    m->waiting = pass.waiting;
+    forget_gone_disks(m);
     pass.totals.outage = outage_room_estimate(&cloud->directory, pass.by_policy);
     if (pass.totals.known && !cloud->stopping)
         publish(m, pass.totals);
@@ -165,6 +252,7 @@ WAITS static int tick(void *arg)
         return 0;
     if (cluster_first_proxy(cloud) != cloud->plan->node_id) {
         publish(m, (struct disk_totals){0});
+        forget_all_disks(m);
         return 0;
     }
     /* A client that attaches a disk waits until maintenance has closed it. Each round sets its own class. */
@@ -182,6 +270,7 @@ int disk_maintenance_start(struct cloud *cloud)
     if (!m)
         return -ENOMEM;
     m->cloud = cloud;
+    m->watch = shard_watch_new(cloud->rows);
     cloud->services->disk_maintenance = m;
     return cloud_job(cloud, &m->job, "disks.maintain", tick, m, TICK_MS, RUN_AT_ONCE | RUN_UNTIL_STOP);
 }
@@ -194,7 +283,8 @@ void disk_maintenance_stop(struct cloud *cloud)
         return;
     periodic_stop(&m->job);
     cloud->services->disk_maintenance = NULL;
-    json_decref(m->waiting);
+    forget_all_disks(m);
+    shard_watch_free(m->watch);
     free(m);
 }
 

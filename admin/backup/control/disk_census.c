@@ -6,8 +6,10 @@
 #include "admin/backup/control/reconcile.h"
 #include "proxy/block/disk/survey.h"
 #include "storage/row/row_record.h"
+#include "storage/row/shard_watch.h"
 
 enum { PAGE_SEEKS = 1000, CALL_MS = 60000, DISKS_MAX = 1000000 };
+enum { SLOTS_MAX = SHARD_SLOTS / 16 }; /* That a request names. With more it asks for all shards. */
 
 /* --- On the drive's node. --- */
 
@@ -37,10 +39,27 @@ static bool increment(uint8_t shard[SHARD_ID_BYTES])
     return false;
 }
 
-/* Seeks from shard to shard, so the rows of objects are not read. */
-WAITS static int scan(struct device *device, uint8_t io_shard[SHARD_ID_BYTES], json_t *ids, bool *ret_more)
+/* Moves on to the first of the ascending 'slots' that is not before the shard. False: there is none. */
+static bool skip_to_slot(const json_t *slots, size_t *io_at, uint8_t io_shard[SHARD_ID_BYTES])
+{
+    for (; *io_at < json_array_size(slots); ++*io_at) {
+        json_int_t slot = json_integer_value(json_array_get(slots, *io_at));
+
+        if (slot < shard_slot(io_shard) || slot >= SHARD_SLOTS)
+            continue;
+        if (slot > shard_slot(io_shard))
+            shard_slot_first_id((uint32_t)slot, io_shard);
+        return true;
+    }
+    return false;
+}
+
+/* Seeks from shard to shard, so the rows of objects are not read. 'slots' NULL: in all slots. */
+WAITS static int scan(struct device *device, const json_t *slots, uint8_t io_shard[SHARD_ID_BYTES],
+                      json_t *ids, bool *ret_more)
 {
     const uint8_t end = ROW_KEY_HEAD + 1;
+    size_t at = 0;
 
     *ret_more = true;
     for (int i = 0; i < PAGE_SEEKS && *ret_more; i++) {
@@ -50,6 +69,9 @@ WAITS static int scan(struct device *device, uint8_t io_shard[SHARD_ID_BYTES], j
 
         if (device->state != DEVICE_IN_SERVICE)
             return -E_DEVICE;
+        *ret_more = !slots || skip_to_slot(slots, &at, io_shard);
+        if (!*ret_more)
+            break;
         int rc = kv_scan(device->kv, row_key_make(&from, ROW_KEY_HEAD, io_shard, DISK_HEAD_ROW),
                          slice_of(&end, 1), false, take_first, &s);
         if (rc)
@@ -80,7 +102,7 @@ int disk_census_page(struct cloud *cloud, const json_t *request, json_t **ret_an
         return error_set(err, -E_DEVICE, "it is not in service");
     json_t *ids = json_array();
     task_visit(&visit, device->env);
-    int rc = scan(device, shard, ids, &more);
+    int rc = scan(device, json_object_get(request, "slots"), shard, ids, &more);
     task_visit_end(&visit);
     uuid_text(shard, next);
     if (rc == 0)
@@ -91,10 +113,11 @@ int disk_census_page(struct cloud *cloud, const json_t *request, json_t **ret_an
 
 /* --- On the proxy. --- */
 
-WAITS static int ask_drive(struct cloud *cloud, uint32_t node, uint16_t drive, json_t *ids, struct error *err)
+WAITS static int ask_drive(struct cloud *cloud, uint32_t node, uint16_t drive, json_t *slots, json_t *ids,
+                           struct error *err)
 {
-    json_t *request =
-        json_pack("{s:i, s:s}", "device", drive, "from", "00000000-0000-0000-0000-000000000000");
+    json_t *request = json_pack("{s:i, s:s, s:O*}", "device", drive, "from",
+                                "00000000-0000-0000-0000-000000000000", "slots", slots);
     int rc = request ? 0 : error_set(err, -ENOMEM, "no memory");
 
     while (rc == 0 && json_text_of(request, "from")[0]) {
@@ -129,7 +152,7 @@ static bool covers(const struct ring *ring, const bool *answered)
     return true;
 }
 
-int disk_census(struct cloud *cloud, json_t *ids, struct error *err)
+WAITS static int take_census(struct cloud *cloud, json_t *slots, json_t *ids, struct error *err)
 {
     const struct cloud_plan *plan = cloud->plan;
     bool *answered = calloc(UINT16_MAX + 1, sizeof *answered);
@@ -143,7 +166,7 @@ int disk_census(struct cloud *cloud, json_t *ids, struct error *err)
 
         if (plan->devices[i].left)
             continue;
-        answered[id] = ask_drive(cloud, plan->devices[i].node, id, ids, &why) == 0;
+        answered[id] = ask_drive(cloud, plan->devices[i].node, id, slots, ids, &why) == 0;
         if (!answered[id])
             error_set(err, -E_UNAVAILABLE, "drive %u cannot be searched: %.200s", id, why.text);
     }
@@ -151,4 +174,35 @@ int disk_census(struct cloud *cloud, json_t *ids, struct error *err)
     bool enough = ring && covers(ring, answered);
     free(answered);
     return enough ? 0 : -E_UNAVAILABLE;
+}
+
+int disk_census(struct cloud *cloud, json_t *ids, struct error *err)
+{
+    return take_census(cloud, NULL, ids, err);
+}
+
+/* NULL: all have to be searched. */
+static json_t *list_changed_slots(const struct shard_watch *watch, uint64_t stamp)
+{
+    json_t *slots = json_array();
+
+    for (uint32_t slot = 0; slot < SHARD_SLOTS; slot++) {
+        if (!shard_watch_slot_changed(watch, slot, stamp))
+            continue;
+        if (json_array_size(slots) == SLOTS_MAX || json_array_append_new(slots, json_integer(slot)) != 0) {
+            json_decref(slots);
+            return NULL;
+        }
+    }
+    return slots;
+}
+
+int disk_census_changed(struct cloud *cloud, const struct shard_watch *watch, uint64_t stamp, json_t *ids,
+                        struct error *err)
+{
+    json_t *slots = list_changed_slots(watch, stamp);
+    int rc = slots && json_array_size(slots) == 0 ? 0 : take_census(cloud, slots, ids, err);
+
+    json_decref(slots);
+    return rc;
 }

@@ -33,6 +33,10 @@ WAITS int restore_dismiss(struct cloud *cloud, const json_t *request, json_t **r
 
 /* disk_census.c: adds the UUIDs of all that may be virtual disks, as keys. Fails if too few drives answer to be sure. */
 WAITS int disk_census(struct cloud *cloud, json_t *ids, struct error *err);
+/* Likewise, but it may leave out the disks whose shards have not changed since the stamp. */
+struct shard_watch;
+WAITS int disk_census_changed(struct cloud *cloud, const struct shard_watch *watch, uint64_t stamp,
+                              json_t *ids, struct error *err);
 /* The call between nodes: a page of those on one drive. */
 WAITS int disk_census_page(struct cloud *cloud, const json_t *request, json_t **ret_answer,
                            struct error *err);

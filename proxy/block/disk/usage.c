@@ -2,6 +2,7 @@
 #include "proxy/block/disk/usage.h"
 
 #include <assert.h>
+#include <stdlib.h>
 
 #include "base/counter.h"
 #include "proxy/block/disk/retained.h"
@@ -26,29 +27,71 @@ static bool has_work(struct disk_service *s, const struct head *head)
     return clean_wanted(s, head, &head->usage, true) || defragment_wanted(s, head, &head->usage);
 }
 
-int disk_usage(struct disk_service *s, const struct disk_id *id, int64_t deadline,
-               struct disk_usage *ret_usage, struct error *err)
+struct disk_sample {
+    struct head head;
+};
+
+WAITS static int read_sample(struct disk_service *s, const struct disk_id *id, int64_t deadline,
+                             struct disk_sample *sample, struct error *err)
 {
-    struct head head = {0};
     struct shard shard;
     int rc = disk_shard(s, id, &shard, err);
 
     if (rc)
         return rc;
-    rc = disk_head_read(s, &shard, deadline, &head, err);
-    uint64_t released = head.retained_known ? retained_count_released(&head, &head.usage) : 0;
-    if (rc == 0)
-        *ret_usage = (struct disk_usage){.needed_bytes = (head.usage.needed - released) * BLOCK_BYTES,
-                                         .snapshot_bytes = (head.usage.snapshot - released) * BLOCK_BYTES,
-                                         .reclaimable_bytes = (head.usage.garbage + released) * BLOCK_BYTES,
-                                         .changed_bytes = head.usage.changed * BLOCK_BYTES,
-                                         .policy = disk_policy_current(s, head.policy),
-                                         .epoch = head.epoch,
-                                         .owner = head.owner,
-                                         .due = has_work(s, &head),
-                                         .urgent = space_room_of(s, head.policy).share < SHARE_WHOLE};
-    head_done(&head);
+    rc = disk_head_read(s, &shard, deadline, &sample->head, err);
     disk_shard_drop(&shard);
+    return rc;
+}
+
+int disk_sample_read(struct disk_service *s, const struct disk_id *id, int64_t deadline,
+                     struct disk_sample **ret_sample)
+{
+    struct disk_sample *sample = calloc(1, sizeof *sample);
+    int rc = sample ? read_sample(s, id, deadline, sample, NULL) : -ENOMEM;
+
+    if (rc) {
+        disk_sample_free(sample);
+        return rc;
+    }
+    *ret_sample = sample;
+    return 0;
+}
+
+struct disk_sample *disk_sample_free(struct disk_sample *sample)
+{
+    if (sample)
+        head_done(&sample->head);
+    free(sample);
+    return NULL;
+}
+
+struct disk_usage disk_sample_usage(struct disk_service *s, const struct disk_sample *sample)
+{
+    const struct head *head = &sample->head;
+    uint64_t released = head->retained_known ? retained_count_released(head, &head->usage) : 0;
+
+    return (struct disk_usage){.needed_bytes = (head->usage.needed - released) * BLOCK_BYTES,
+                               .snapshot_bytes = (head->usage.snapshot - released) * BLOCK_BYTES,
+                               .reclaimable_bytes = (head->usage.garbage + released) * BLOCK_BYTES,
+                               .changed_bytes = head->usage.changed * BLOCK_BYTES,
+                               .policy = disk_policy_current(s, head->policy),
+                               .epoch = head->epoch,
+                               .owner = head->owner,
+                               .closed = head->owner == 0 && head->journals == 0,
+                               .due = has_work(s, head),
+                               .urgent = space_room_of(s, head->policy).share < SHARE_WHOLE};
+}
+
+int disk_usage(struct disk_service *s, const struct disk_id *id, int64_t deadline,
+               struct disk_usage *ret_usage, struct error *err)
+{
+    struct disk_sample sample = {0};
+    int rc = read_sample(s, id, deadline, &sample, err);
+
+    if (rc == 0)
+        *ret_usage = disk_sample_usage(s, &sample);
+    head_done(&sample.head);
     return rc;
 }
 

@@ -16,11 +16,20 @@ struct disk_usage {
     uint32_t owner; /* The node that opened it, unless it has closed it. */
     bool due;       /* disk_maintain() has work, unless the owner still has the disk. */
     bool urgent;    /* Its drives are nearly full. */
+    bool closed;    /* Nobody can write to it without changing its rows first. */
 };
 
 /* Also of a deleted disk that stays for its clones. */
 WAITS int disk_usage(struct disk_service *s, const struct disk_id *id, int64_t deadline,
                      struct disk_usage *ret_usage, struct error *err);
+
+/* A disk's head as it was read. The usage follows from that and from the room on the drives, so recurring work need not
+ * read a disk again before its shard has changed. */
+struct disk_sample;
+WAITS int disk_sample_read(struct disk_service *s, const struct disk_id *id, int64_t deadline,
+                           struct disk_sample **ret_sample);
+struct disk_usage disk_sample_usage(struct disk_service *s, const struct disk_sample *sample);
+struct disk_sample *disk_sample_free(struct disk_sample *sample); /* Accepts NULL; returns NULL. */
 
 struct disk_count {
     struct disk_id disk;
