@@ -27,6 +27,7 @@
 #include "admin/services.h"
 #include "admin/health/space.h"
 #include "cluster/drives/rebuild.h"
+#include "control/recheck.h"
 #include "control/store.h"
 #include "proto/cluster.pb-c.h"
 #include "proxy/replication/replicator.h"
@@ -43,6 +44,8 @@ struct health {
     struct space *space;
     int64_t member_silent_since[CLOUD_NODES_MAX]; /* By place in the plan; 0: it answers. */
     struct periodic job;
+    struct recheck backups; /* Of the next three, each of which goes through all backups. */
+    json_t *schedules, *protection, *volume_backups;
 };
 
 WAITS static int read_backup_time(struct cloud *cloud, int64_t *ret_s)
@@ -114,6 +117,34 @@ struct gathering {
     struct health_facts *facts;
 };
 
+static void forget_backup_troubles(struct health *health)
+{
+    json_decref(health->schedules);
+    json_decref(health->protection);
+    json_decref(health->volume_backups);
+    health->schedules = health->protection = health->volume_backups = NULL;
+}
+
+static void gather_backup_troubles(struct cloud *cloud, struct health_facts *facts)
+{
+    struct health *health = cloud->services->health;
+    bool is_ready_proxy = cloud->ready && cloud->services->protection;
+
+    if (!is_ready_proxy)
+        health->backups = (struct recheck){0};
+    if (!is_ready_proxy || recheck_is_due(&health->backups, cloud->env, protection_generation(cloud))) {
+        forget_backup_troubles(health);
+        health->schedules = recovery_troubles(cloud->services->recovery);
+        health->protection = protection_troubles(cloud);
+        health->volume_backups = cinder_backup_troubles(cloud->services->cinder);
+        protection_add_backup_troubles(cloud, health->volume_backups);
+        protection_add_erasures(cloud, health->volume_backups);
+    }
+    facts->schedules = json_incref(health->schedules);
+    facts->protection = json_incref(health->protection);
+    facts->volume_backups = json_incref(health->volume_backups);
+}
+
 WAITS static int gather_stored(void *arg)
 {
     struct cloud *cloud = ((struct gathering *)arg)->cloud;
@@ -124,11 +155,7 @@ WAITS static int gather_stored(void *arg)
     facts->control_backups = control_backups_status(cloud);
     facts->restore = restore_status(cloud);
     facts->bin_evictions = recycle_bin_count_evictions(cloud->services->recycle_bin);
-    facts->schedules = recovery_troubles(cloud->services->recovery);
-    facts->protection = protection_troubles(cloud);
-    facts->volume_backups = cinder_backup_troubles(cloud->services->cinder);
-    protection_add_backup_troubles(cloud, facts->volume_backups);
-    protection_add_erasures(cloud, facts->volume_backups);
+    gather_backup_troubles(cloud, facts);
     facts->uncompared = replication_overdue(cloud->services->s3 ? cloud->services->s3->replicator : NULL);
     facts->orphans = orphans_found(cloud);
     facts->policy_keys = policy_keys_found(cloud);
@@ -210,6 +237,7 @@ void health_stop(struct cloud *cloud)
     probes_stop(cloud);
     periodic_stop(&health->job);
     release_facts(&health->facts);
+    forget_backup_troubles(health);
 }
 
 int health_report(struct cloud *cloud, struct health_report *ret_report)
@@ -308,6 +336,7 @@ int health_verdict(struct cloud *cloud, const json_t *request, json_t **ret_answ
 
 int health_call(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
+    cloud->services->health->backups = (struct recheck){0};
     gather(cloud);
     return health_verdict(cloud, request, ret_answer, err);
 }

@@ -2,12 +2,15 @@
  *
  * Protection backs a source up as soon as it exists, which is before it has the data that it was made for. Such a point
  * is "outgrown": it does not count as protection, and another run follows when the writes have paused. */
+#include <xxhash.h>
+
 #include "compute/backup/private.h"
 #include "compute/backup/protection.h"
 #include "control/mirror.h"
 #include "proto/cinder.pb-c.h"
 #include "proto/cinder_backup.pb-c.h"
 #include "proxy/block/disk/usage.h"
+#include "storage/row/shard_watch.h"
 
 #define QUIET_US (INT64_C(20) * 1000000)     /* Without many writes; then the run begins. */
 #define WAIT_US_MAX (INT64_C(600) * 1000000) /* For that quiet. */
@@ -23,12 +26,18 @@ enum {
 };
 #define COUNTED_BYTES_MAX (UINT64_C(64) << 30) /* More is worth a run even while the writes go on. */
 
+struct search {
+    struct recovery *recovery;
+    struct protection_plans plans;
+    const struct shard_watch *watch;
+};
+
 struct comparison {
     struct recovery *recovery;
     const Rs__RecoverySchedule *schedule;
     const Rs__RecoveryPoint *point;
-    int64_t requested_at;   /* Of the plan. */
-    bool watched, outgrown; /* True of some disk. */
+    int64_t requested_at;         /* Of the plan. */
+    bool watched, outgrown, open; /* True of some disk. */
     uint64_t written_bytes;
 };
 
@@ -120,6 +129,10 @@ WAITS static int compare_disk(struct comparison *c, const Rs__RecoveryPart *part
 
     if (rc || (held_bytes && !since))
         return rc == -ENOENT ? 0 : rc;
+    struct disk_usage usage;
+    rc = disk_usage(c->recovery->nova->options.disks, &disk,
+                    env_now(c->recovery->rest.env) + STEP_MS * NS_PER_MS, &usage, NULL);
+    c->open |= rc != 0 || !usage.closed;
     rc = count_data(c->recovery,
                     &(struct disk_count){disk, NULL, held_bytes ? &snapshot : NULL, COUNTED_BYTES_MAX},
                     &written_bytes);
@@ -151,24 +164,69 @@ static bool apply_comparison(Rs__RecoverySchedule *s, const struct comparison *c
     return true;
 }
 
-/* A failure leaves the source to the next call. */
-WAITS static void compare_source(struct recovery *recovery, struct protection_plans plans, const char *id,
-                                 struct arena *arena)
+/* What a comparison rests on, beside the disks. Time alone only makes a disk less new. */
+static json_int_t hash_inputs(const struct mirror_record *schedule, const Rs__RecoveryPoint *point,
+                              const Rs__ProtectionPlan *plan)
 {
-    const struct mirror_record *record = mirror_get(&recovery->rest.mirror, SCHEDULE, id);
-    Rs__RecoverySchedule *s = record ? record_copy(arena, record->message) : NULL;
-    const Rs__ProtectionPlan *plan = s ? plans.of(plans.ctx, s->project_id) : NULL;
-    const Rs__RecoveryPoint *point = plan ? newest_point(recovery, s) : NULL;
-    struct txn txn;
+    const int64_t words[] = {(int64_t)schedule->mod_revision, point->taken_at, point->updated_at,
+                             plan->requested_at};
+
+    return (json_int_t)XXH3_64bits(words, sizeof words);
+}
+
+static bool is_still_unfilled(const struct search *search, const char *id, json_int_t inputs,
+                              const Rs__RecoveryPoint *point)
+{
+    const json_t *last = json_object_get(search->recovery->unfilled, id);
+    uint64_t stamp = (uint64_t)json_integer_value(json_array_get(last, 1));
+
+    if (last == NULL || json_integer_value(json_array_get(last, 0)) != inputs)
+        return false;
+    for (size_t i = 0; i < point->n_parts; i++) {
+        const struct disk_id disk = disk_id_of(point->parts[i]->disk_id);
+
+        if (shard_watch_changed(search->watch, disk.bytes, stamp))
+            return false;
+    }
+    return true;
+}
+
+/* The point to compare the source's disks with. NULL: there is none, or no need. */
+static const Rs__RecoveryPoint *find_point_to_compare(const struct search *search,
+                                                      const struct mirror_record *schedule)
+{
+    const Rs__RecoverySchedule *s = SCHEDULE_OF(schedule);
+    const Rs__ProtectionPlan *plan = search->plans.of(search->plans.ctx, s->project_id);
+    const Rs__RecoveryPoint *point = plan ? newest_point(search->recovery, s) : NULL;
 
     if (point == NULL || point->taken_at == s->settled_point ||
-        (point = record_copy(arena, &point->base)) == NULL)
+        is_still_unfilled(search, s->id, hash_inputs(schedule, point, plan), point))
+        return NULL;
+    return point;
+}
+
+/* A failure leaves the source to the next call. */
+WAITS static void compare_source(const struct search *search, const char *id, struct arena *arena)
+{
+    struct recovery *recovery = search->recovery;
+    const struct mirror_record *record = mirror_get(&recovery->rest.mirror, SCHEDULE, id);
+    const Rs__RecoveryPoint *point = record ? find_point_to_compare(search, record) : NULL;
+    Rs__RecoverySchedule *s = point ? record_copy(arena, record->message) : NULL;
+    struct txn txn;
+
+    if (s == NULL || (point = record_copy(arena, &point->base)) == NULL)
         return;
+    const Rs__ProtectionPlan *plan = search->plans.of(search->plans.ctx, s->project_id);
+    json_int_t inputs = hash_inputs(record, point, plan),
+               stamp = (json_int_t)shard_watch_stamp(search->watch);
+    bool is_fresh = recovery_now_us(recovery) - point->updated_at < QUIET_US; /* See allowed_growth(). */
     struct comparison c = {
         .recovery = recovery, .schedule = s, .point = point, .requested_at = plan->requested_at};
     for (size_t i = 0; i < point->n_parts; i++)
         if (compare_disk(&c, point->parts[i]) != 0)
             return;
+    if (c.watched && !c.outgrown && !c.open && !is_fresh)
+        json_object_set_new(recovery->unfilled, id, json_pack("[I, I]", inputs, stamp));
     txn_begin(&txn, &recovery->rest.mirror, arena);
     s = txn_edit(&txn, SCHEDULE, id);
     if (s == NULL || s->outgrown_point > point->taken_at ||
@@ -181,18 +239,23 @@ WAITS static void compare_source(struct recovery *recovery, struct protection_pl
     (void)txn_commit(&txn);
 }
 
-void recovery_find_filled(struct recovery *recovery, struct protection_plans plans, int64_t until)
+void recovery_find_filled(struct recovery *recovery, struct protection_plans plans,
+                          const struct shard_watch *watch, int64_t until)
 {
+    const struct search search = {recovery, plans, watch};
+    size_t schedules = 0;
     json_t *ids = json_array();
     struct arena arena;
 
-    for (const struct mirror_record *r = recovery->rest.mirror.first[SCHEDULE]; r; r = r->after)
-        if (SCHEDULE_OF(r)->protection && SCHEDULE_OF(r)->enabled)
+    for (const struct mirror_record *r = recovery->rest.mirror.first[SCHEDULE]; r; r = r->after, schedules++)
+        if (SCHEDULE_OF(r)->protection && SCHEDULE_OF(r)->enabled && find_point_to_compare(&search, r))
             json_array_append_new(ids, json_string(SCHEDULE_OF(r)->id));
+    if (json_object_size(recovery->unfilled) > 2 * schedules) /* Most have been deleted. */
+        json_object_clear(recovery->unfilled);
     arena_init(&arena, FILL_ARENA);
     for (size_t i = 0; i < json_array_size(ids) && env_now(recovery->rest.env) < until && !task_cancelled();
          i++) {
-        compare_source(recovery, plans, json_string_value(json_array_get(ids, i)), &arena);
+        compare_source(&search, json_string_value(json_array_get(ids, i)), &arena);
         arena_reset(&arena);
     }
     arena_done(&arena);

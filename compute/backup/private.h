@@ -45,6 +45,10 @@ struct recovery {
     struct file_session *file_sessions;
     struct mirror_listener backups; /* Of the volume service. */
     struct event orphans;           /* Set when a backup has come that belongs to no point here. */
+    struct mirror_listener servers; /* Of the server service, whose hosts' records change all the time. */
+    uint64_t server_changes;
+    json_t *
+        unfilled; /* By schedule: the last comparison that found its disks closed and not filled (filling.c). */
 };
 
 static inline struct recovery *recovery_of(const struct rest_call *call)

@@ -32,8 +32,10 @@ WAITS int recovery_follow_dates(struct recovery *recovery);
 WAITS int recovery_erase_point(struct recovery *recovery, const char *id);
 
 /* Notes which new or empty sources were filled after their newest point. Begins with no further source after 'until'.
- * Any proxy may call it. */
-WAITS void recovery_find_filled(struct recovery *recovery, struct protection_plans plans, int64_t until);
+ * Any proxy may call it. It passes over the closed disks that have not changed, by a watch that was just polled. */
+struct shard_watch;
+WAITS void recovery_find_filled(struct recovery *recovery, struct protection_plans plans,
+                                const struct shard_watch *watch, int64_t until);
 
 struct protected_item {
     const char *kind, *id, *name, *project;

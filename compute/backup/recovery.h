@@ -19,6 +19,9 @@ WAITS void recovery_handle(struct recovery *recovery, struct http_request *rq);
 struct rest *recovery_rest(struct recovery *recovery);
 extern const struct rest_api recovery_api;
 
+/* Grows with each change of a record that schedules, points and their sources are judged by. */
+uint64_t recovery_generation(const struct recovery *recovery);
+
 /* For health: [{"late", "subject_kind", "subject_id", "cause"}], of failed and late schedules. Accepts NULL. */
 json_t *recovery_troubles(const struct recovery *recovery);
 

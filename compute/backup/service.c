@@ -4,6 +4,9 @@
 #include "base/counter.h"
 #include "compute/backup/private.h"
 #include "compute/image/saving.h"
+#include "control/recheck.h"
+#include "identity/retire.h"
+#include "proxy/backup/target/state.h"
 
 GAUGE(schedules_failed, "Backup and snapshot schedules whose last run failed.");
 GAUGE(schedules_late, "Backup and snapshot schedules whose run is overdue.");
@@ -51,6 +54,25 @@ struct rest *recovery_rest(struct recovery *recovery)
     return &recovery->rest;
 }
 
+static void count_server_change(void *ctx, const char *key)
+{
+    struct recovery *recovery = ctx;
+
+    if (key == NULL ||
+        slice_starts(slice_str(key), slice_str(recovery->nova->rest.mirror.kinds[SERVER].prefix)))
+        recovery->server_changes++;
+}
+
+uint64_t recovery_generation(const struct recovery *recovery)
+{
+    const struct nova_options *services = &recovery->nova->options;
+
+    return recovery->rest.mirror.generation + recovery->server_changes +
+           cinder_rest(services->cinder)->mirror.generation +
+           glance_rest(services->glance)->mirror.generation + retire_generation(services->identity) +
+           targets_generation(recovery->targets);
+}
+
 json_t *recovery_troubles(const struct recovery *recovery)
 {
     uint32_t shown[SCHEDULE_LATE + 1] = {0};
@@ -88,16 +110,37 @@ static void look_at_schedules(struct recovery *recovery)
         agent_look(recovery->schedules);
 }
 
+static void count_unfinished(const ProtobufCMessage *point, struct mirror_adder *adder)
+{
+    mirror_add(adder, ((const Rs__RecoveryPoint *)point)->stage != STAGE(DONE), "unfinished");
+}
+
+static bool has_unfinished_points(const struct recovery *recovery)
+{
+    static const struct mirror_counter counter = {POINT, count_unfinished};
+
+    return mirror_sum(&recovery->rest.mirror, &counter, "unfinished") > 0;
+}
+
 /* The agents wait for the time and for other services' records, which their own mirror does not tell them of. */
 WAITS static void tick(void *arg)
 {
     struct recovery *recovery = arg;
+    struct env *env = recovery->rest.env;
+    struct recheck schedules = {0};
+    int64_t minute = 0;
 
     for (uint32_t ticks = 1; task_sleep(TICK_MS * NS_PER_MS) == 0; ticks++) {
-        look_at_schedules(recovery);
+        int64_t minute_before = minute;
+
+        minute = env_wall(env) / (60 * NS_PER_S); /* Each slot begins with a minute. */
+        if (recheck_is_due(&schedules, env, recovery_generation(recovery)))
+            look_at_schedules(recovery);
+        else if (minute != minute_before && agent_works(recovery->schedules))
+            agent_look(recovery->schedules);
         agent_look(recovery->restores);
         agent_look(recovery->in_place);
-        if (!agent_works(recovery->points))
+        if (!agent_works(recovery->points) || (ticks % SWEEP_TICKS && !has_unfinished_points(recovery)))
             continue;
         for (const struct mirror_record *r = recovery->rest.mirror.first[POINT]; r; r = r->after)
             if (POINT_OF(r)->stage != STAGE(DONE) || ticks % SWEEP_TICKS == 0)
@@ -154,7 +197,10 @@ int recovery_start(struct nova *nova, const struct targets *targets, struct reco
         free(recovery);
         return rc;
     }
+    recovery->unfilled = json_object();
     mirror_listen(&cinder_rest(o->cinder)->mirror, &recovery->backups);
+    recovery->servers = (struct mirror_listener){.changed = count_server_change, .ctx = recovery};
+    mirror_listen(&nova->rest.mirror, &recovery->servers);
     set_part_guards(o, (struct part_guard){point_guard_part, recovery});
     rc = start_agents(recovery);
     if (rc) {
@@ -171,12 +217,14 @@ struct recovery *recovery_stop(struct recovery *recovery)
         return NULL;
     set_part_guards(&recovery->nova->options, (struct part_guard){0});
     mirror_unlisten(&cinder_rest(recovery->nova->options.cinder)->mirror, &recovery->backups);
+    mirror_unlisten(&recovery->nova->rest.mirror, &recovery->servers);
     task_group_close(&recovery->tasks);
     agent_stop(recovery->schedules);
     agent_stop(recovery->points);
     agent_stop(recovery->restores);
     agent_stop(recovery->in_place);
     rest_stop(&recovery->rest);
+    json_decref(recovery->unfilled);
     free(recovery);
     return NULL;
 }

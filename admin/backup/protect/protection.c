@@ -10,7 +10,7 @@
 enum {
     TICK_MS = 1000,
     FOLLOW_S = 5,         /* Between looks at servers, volumes and images, which are in memory. */
-    RECHECK_S = 20,       /* After a failed check of an image's backup, at least. */
+    IMAGE_RETRY_S = 20,   /* After a failed check of an image's backup, at least. */
     SCAN_S = 60,          /* Between looks at the buckets, at least. */
     SCAN_SHARE = 5,       /* The pause after a look is also this many times as long as the look. */
     AHEAD_S = 300,        /* A request that is further in the future is from before the clock was set back. */
@@ -196,6 +196,11 @@ bool protection_leads(void *protection)
     return pr->cloud->ready && agent_works(pr->agent) && !protection_is_paused(pr);
 }
 
+uint64_t protection_generation(const struct cloud *cloud)
+{
+    return cloud->services->protection->mirror.generation + recovery_generation(cloud->services->recovery);
+}
+
 static int64_t last_request(struct protection *pr)
 {
     int64_t last = 0;
@@ -248,11 +253,15 @@ WAITS static int follow_plans(void *arg)
     if (!protection_leads(pr) ||
         (pr->job[JOB_PLANS].runs % FOLLOW_S && pr->plans_request == last_request(pr)))
         return 0;
-    protection_log_failure("targets", follow_targets(pr));
+    if (!recheck_is_due(&pr->plans_recheck, pr->cloud->env, protection_generation(pr->cloud)))
+        return 0;
+    bool failed = protection_log_failure("targets", follow_targets(pr));
     pr->plans_request = last_request(pr);
-    protection_log_failure("dates", recovery_follow_dates(pr->cloud->services->recovery));
-    protection_log_failure("schedules",
-                           recovery_follow_plans(pr->cloud->services->recovery, protection_plans(pr)));
+    failed |= 0 != protection_log_failure("dates", recovery_follow_dates(pr->cloud->services->recovery));
+    failed |= 0 != protection_log_failure("schedules", recovery_follow_plans(pr->cloud->services->recovery,
+                                                                             protection_plans(pr)));
+    if (failed)
+        pr->plans_recheck = (struct recheck){0};
     return 0;
 }
 
@@ -266,12 +275,24 @@ WAITS static int follow_images(void *arg)
     task_set_job(FLOW_JOB_BACKUP, FLOW_BACKGROUND);
     if (!protection_leads(pr) || (pr->job[JOB_IMAGES].runs % FOLLOW_S && !requested))
         return 0;
+    if (!recheck_is_due(&pr->images_recheck, env, protection_generation(pr->cloud)))
+        return 0;
     pr->images_request = last_request(pr);
-    protection_log_failure(
+    int rc = protection_log_failure(
         "images", protection_follow_images(pr, requested || env_now(env) >= pr->image_checks_at, &failed));
     if (failed)
-        pr->image_checks_at = env_now(env) + RECHECK_S * NS_PER_S;
+        pr->image_checks_at = env_now(env) + IMAGE_RETRY_S * NS_PER_S;
+    if (rc || env_now(env) < pr->image_checks_at)
+        pr->images_recheck = (struct recheck){0};
     return 0;
+}
+
+void protection_find_filled(struct protection *pr, int64_t until)
+{
+    if (pr->mirror.first[PLAN] == NULL)
+        return;
+    protection_poll_shards(pr);
+    recovery_find_filled(pr->cloud->services->recovery, protection_plans(pr), pr->watch, until);
 }
 
 /* This search has its own task, so that a disk that cannot be read holds up no plan. */
@@ -282,7 +303,7 @@ WAITS static int find_filled(void *arg)
 
     task_set_job(FLOW_JOB_BACKUP, FLOW_BACKGROUND);
     if (protection_leads(pr))
-        recovery_find_filled(pr->cloud->services->recovery, protection_plans(pr), TASK_FOREVER);
+        protection_find_filled(pr, TASK_FOREVER);
     int64_t pause_ms = (env_now(pr->cloud->env) - began) / NS_PER_MS * FILLS_SHARE;
     return FILLS_MS + (int)(pause_ms < FILLS_PAUSE_MS_MAX ? pause_ms : FILLS_PAUSE_MS_MAX);
 }
@@ -326,6 +347,7 @@ static void wake_scan(void *ctx, const char *key)
 {
     struct protection *pr = ctx;
 
+    protection_note_record(pr, key);
     if (key == NULL || slice_starts(slice_str(key), slice_str(kinds[PLAN].prefix)))
         event_set(&pr->plans_changed);
 }
@@ -396,6 +418,9 @@ int protection_start(struct cloud *cloud, struct error *err)
         return error_set(err, rc, "no memory");
     pr->cloud = cloud;
     pr->merged = json_object();
+    pr->listed = json_object();
+    pr->quiet = json_object();
+    pr->watch = shard_watch_new(cloud->rows);
     cloud->services->protection = pr;
     task_group_init(&pr->tasks, sched);
     kms_set_backups(cloud->services->kms, protection_has_bucket_backups, pr);
@@ -438,6 +463,10 @@ void protection_stop(struct cloud *cloud)
     kms_set_backups(cloud->services->kms, NULL, NULL);
     json_decref(pr->merged);
     mirror_unlisten(&pr->mirror, &pr->listener);
+    json_decref(pr->listed);
+    json_decref(pr->quiet);
+    shard_watch_free(pr->watch);
+    pr->watch = NULL;
     mirror_done(&pr->mirror);
     cloud->services->protection = NULL;
 }

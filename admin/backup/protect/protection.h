@@ -11,6 +11,9 @@
 WAITS int protection_start(struct cloud *cloud, struct error *err);
 WAITS void protection_stop(struct cloud *cloud); /* Accepts a missing start. */
 
+/* Grows with each change of a record that protection, schedules and backups are judged by. Only on a ready proxy. */
+uint64_t protection_generation(const struct cloud *cloud);
+
 /* For health: [{"subject_kind", "subject_id", "cause", "fix", "awaits_first_backup"}]. NULL on a node that is no proxy. */
 json_t *protection_troubles(struct cloud *cloud);
 /* Adds the buckets whose backups are damaged or unverified to a list of cinder_backup_troubles(). */

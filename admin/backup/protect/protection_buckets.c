@@ -11,6 +11,7 @@
 #include "cluster/version.h"
 #include "proxy/backup/bucket/catalog.h"
 #include "proxy/backup/bucket/segments.h"
+#include "proxy/object/whereabouts.h"
 
 /* Where the document of a recovery point waits while the point is made. Nobody would delete one that came back. */
 #define STAGING_CONTAINER "volumebackups"
@@ -32,12 +33,22 @@ static bool is_older(struct protection *pr, int64_t time_us, int64_t days)
     return llabs(protection_now_us(pr) - time_us) >= days * PROTECTION_DAY_US;
 }
 
+/* Only a series that scans still visit gets new backups. The buckets of a deleted project keep those that they have. */
+static bool is_covered(struct protection *pr, const Rs__ProtectedBucket *b)
+{
+    const Rs__ProtectionPlan *plan = protection_plan(pr, b->project_id);
+
+    return !b->gone_at && !b->superseded && plan && strcmp(plan->target, b->target) == 0 &&
+           !protection_project_is_deleted(pr, b->project_id);
+}
+
 /* --- Finding what has changed. --- */
 
 struct scan {
     struct recovery_sealer sealer;
-    json_t *seen; /* Keys: the series of the buckets that plans cover. */
-    bool service; /* The account that is being scanned is the project's SERVICE_ID. */
+    json_t *seen;  /* Keys: the series of the buckets that plans cover. */
+    json_t *quiet; /* Keys: the names of the account's containers that a listing need not open. */
+    bool service;  /* The account that is being scanned is the project's SERVICE_ID. */
     struct arena arena;
     struct error err;
 };
@@ -157,12 +168,39 @@ static void choose_series(struct protection *pr, const struct scan *scan, struct
     }
 }
 
+/* Would apply_sighting() ask for no backup, if the mark is the record's? */
+static bool is_current(struct protection *pr, const Rs__ProtectedBucket *b)
+{
+    const Rs__ProtectionPlan *plan = protection_plan(pr, b->project_id);
+
+    return plan && b->wanted_at == 0 && b->failure[0] == '\0' && b->current_at >= plan->requested_at &&
+           !is_older(pr, b->current_at, 1) && !segments_have_changed(pr, b);
+}
+
+static bool has_backup_of(struct protection *pr, const struct sighting *s)
+{
+    const struct mirror_record *record = mirror_get(&pr->mirror, PROTECTED_BUCKET, s->series);
+
+    return record && PROTECTED_BUCKET_OF(record)->mark == s->mark &&
+           is_current(pr, PROTECTED_BUCKET_OF(record));
+}
+
+/* The record may change during the read, so it is judged again. */
+WAITS static void note_if_quiet(struct protection *pr, const struct sighting *s, uint64_t stamp)
+{
+    if (stamp && has_backup_of(pr, s) &&
+        container_is_in_one_shard(pr->cloud->services->objects, s->container, protection_deadline(pr)) &&
+        has_backup_of(pr, s))
+        protection_note_quiet(pr, s->series, stamp);
+}
+
 WAITS static int scan_container(struct protection *pr, struct scan *scan, const char *project,
                                 struct slice account, struct slice name)
 {
     char series[BUCKET_SERIES_TEXT_MAX];
     struct sighting s = {.project = project, .series = series, .service = scan->service};
     struct container *c = NULL;
+    uint64_t stamp = shard_watch_stamp(pr->watch);
     int rc = container_open(pr->cloud->services->objects, account, name, true, protection_deadline(pr), &c,
                             &scan->err);
 
@@ -177,7 +215,11 @@ WAITS static int scan_container(struct protection *pr, struct scan *scan, const 
         choose_series(pr, scan, &s, series);
         json_object_set_new(scan->seen, series, json_null());
         rc = protection_edit(pr, PROTECTED_BUCKET, series, apply_sighting, &s);
+        if (rc == 0)
+            note_if_quiet(pr, &s, stamp);
     }
+    if (rc) /* Also for a container that is still being created, which will not change its account again. */
+        protection_forget_listing(pr, project);
     container_unref(c);
     explicit_bzero(s.key, sizeof s.key);
     return rc == -ENOENT ? 0 : rc;
@@ -202,6 +244,8 @@ WAITS static int scan_containers(struct protection *pr, struct scan *scan, const
         if (count == 0 || protection_plan(pr, project) == NULL)
             break;
         for (uint32_t i = 0; i < count; i++) {
+            if (json_object_getn(scan->quiet, (const char *)items[i].name.data, items[i].name.size))
+                continue;
             rc = scan_container(pr, scan, project, account, items[i].name);
             if (rc && first.code == 0)
                 error_set(&first, rc, "%.*s: %s", SLICE_ARG(items[i].name), error_text(rc));
@@ -229,6 +273,29 @@ static bool set_account(struct protection *pr, void *record, const void *arg, st
     return a->config.len || a->service_config.len || a->unprotected || a->failure[0];
 }
 
+static bool is_followed(struct protection *pr, const Rs__ProtectedBucket *b)
+{
+    return !b->absent && is_covered(pr, b);
+}
+
+/* True: the series counts as seen without a read. */
+static bool pass_if_quiet(struct protection *pr, struct scan *scan, const Rs__ProtectedBucket *b)
+{
+    return protection_bucket_is_quiet(pr, b) && is_current(pr, b) &&
+           json_object_set_new(scan->seen, b->id, json_null()) == 0;
+}
+
+static void pass_quiet_containers(struct protection *pr, struct scan *scan, const char *project)
+{
+    json_object_clear(scan->quiet);
+    MIRROR_EACH_BY(r, &pr->mirror, PROTECTED_BUCKET, "project_id", project) {
+        const Rs__ProtectedBucket *b = PROTECTED_BUCKET_OF(r);
+
+        if (b->service == scan->service && is_followed(pr, b) && pass_if_quiet(pr, scan, b))
+            json_object_setn_new_nocheck(scan->quiet, (const char *)b->name.data, b->name.len, json_null());
+    }
+}
+
 WAITS static int scan_account(struct protection *pr, struct scan *scan, bool service,
                               Rs__ProtectedAccount *io_found)
 {
@@ -239,6 +306,7 @@ WAITS static int scan_account(struct protection *pr, struct scan *scan, bool ser
 
     scan->service = service;
     scan->err = (struct error){0};
+    pass_quiet_containers(pr, scan, io_found->id);
     if (protection_plan(pr, io_found->id))
         rc = account_settings(pr->cloud->services->objects, account, protection_deadline(pr), &scan->arena,
                               &config, &scan->err);
@@ -254,15 +322,61 @@ WAITS static int scan_account(struct protection *pr, struct scan *scan, bool ser
     return rc;
 }
 
-WAITS static int scan_project(struct protection *pr, struct scan *scan, const char *project)
+WAITS static int list_project(struct protection *pr, struct scan *scan, const char *project)
 {
     Rs__ProtectedAccount found = RS__PROTECTED_ACCOUNT__INIT;
 
     found.id = (char *)project;
+    protection_note_listing(pr, project);
     if (scan_account(pr, scan, false, &found) == -ECANCELED ||
         scan_account(pr, scan, true, &found) == -ECANCELED)
         return -ECANCELED;
     return protection_edit(pr, PROTECTED_ACCOUNT, project, set_account, &found);
+}
+
+WAITS static int rescan_series(struct protection *pr, struct scan *scan, const char *project,
+                               const char *series)
+{
+    const struct mirror_record *record = mirror_get(&pr->mirror, PROTECTED_BUCKET, series);
+
+    if (record == NULL)
+        return 0;
+    scan->service = PROTECTED_BUCKET_OF(record)->service;
+    struct slice account = protection_account(&scan->arena, project, scan->service);
+    struct slice name = arena_dup(&scan->arena, pb_slice(PROTECTED_BUCKET_OF(record)->name));
+    return account.size && name.data ? scan_container(pr, scan, project, account, name) : -ENOMEM;
+}
+
+/* The records know all containers of a project whose accounts have not changed. */
+WAITS static int rescan_project(struct protection *pr, struct scan *scan, const char *project)
+{
+    json_t *due = json_array();
+    int rc = due ? 0 : -ENOMEM;
+
+    MIRROR_EACH_BY(r, &pr->mirror, PROTECTED_BUCKET, "project_id", project) {
+        const Rs__ProtectedBucket *b = PROTECTED_BUCKET_OF(r);
+
+        if (is_followed(pr, b) && !pass_if_quiet(pr, scan, b) &&
+            json_array_append_new(due, json_string(b->id)))
+            rc = -ENOMEM;
+    }
+    for (size_t i = 0; rc == 0 && i < json_array_size(due); i++) {
+        rc = rescan_series(pr, scan, project, json_string_value(json_array_get(due, i)));
+        arena_reset(&scan->arena);
+    }
+    json_decref(due);
+    return rc;
+}
+
+/* After a failure the listing follows at once, since that reports what fails. */
+WAITS static int scan_project(struct protection *pr, struct scan *scan, const char *project)
+{
+    if (protection_project_is_listed(pr, project, &scan->arena) && rescan_project(pr, scan, project) == 0)
+        return 0;
+    int rc = list_project(pr, scan, project);
+    if (rc)
+        protection_forget_listing(pr, project);
+    return rc;
 }
 
 /* After a change of the target or the recovery key. NULL: it has none. Borrowed until the next wait. */
@@ -321,19 +435,27 @@ WAITS static int open_container(struct protection *pr, const Rs__ProtectedBucket
 WAITS static int scan_unseen(struct protection *pr, struct scan *scan, const char *series)
 {
     const struct mirror_record *record = mirror_get(&pr->mirror, PROTECTED_BUCKET, series);
-    const Rs__ProtectedBucket *b = record ? record_copy(&scan->arena, record->message) : NULL;
+    const Rs__ProtectedBucket *b = record ? PROTECTED_BUCKET_OF(record) : NULL;
+    uint64_t stamp = shard_watch_stamp(pr->watch);
     struct container *c = NULL;
 
     if (b == NULL || b->absent || json_object_get(scan->seen, series))
         return 0;
-    if (b->gone_at == 0 && open_container(pr, b, &scan->arena, &c, &scan->err) != 0)
+    if (b->gone_at)
+        return protection_edit(pr, PROTECTED_BUCKET, series, set_gone, NULL);
+    if (protection_plan(pr, b->project_id) == NULL && protection_bucket_is_quiet(pr, b))
+        return 0;
+    b = record_copy(&scan->arena, record->message);
+    if (b == NULL || open_container(pr, b, &scan->arena, &c, &scan->err) != 0)
         return 0;
     const Rs__ProtectedBucket *successor = successor_of(pr, scan, b);
     bool gone = c == NULL || (successor && successor->n_snapshots);
     container_unref(c);
-    if (!gone && !successor)
-        return 0;
-    return protection_edit(pr, PROTECTED_BUCKET, series, gone ? set_gone : set_superseded, NULL);
+    if (gone || successor)
+        return protection_edit(pr, PROTECTED_BUCKET, series, gone ? set_gone : set_superseded, NULL);
+    if (protection_plan(pr, b->project_id) == NULL) /* Only its deletion matters, until a plan changes. */
+        protection_note_quiet(pr, series, stamp);
+    return 0;
 }
 
 bool protection_project_is_deleted(struct protection *pr, const char *project)
@@ -348,6 +470,7 @@ WAITS static int forget_deleted_project(struct protection *pr, struct scan *scan
     (void)scan;
     if (strcmp(project, CLOUD_PLAN) == 0 || !protection_project_is_deleted(pr, project))
         return 0;
+    protection_forget_listing(pr, project);
     int rc = protection_delete(pr, PROTECTED_ACCOUNT, project);
     return rc ? rc : protection_delete(pr, PLAN, project);
 }
@@ -373,11 +496,15 @@ WAITS static int scan_each(struct protection *pr, struct scan *scan, json_t *ids
 
 int protection_scan_buckets(struct protection *pr)
 {
-    struct scan scan = {.seen = json_object()};
+    struct scan scan = {.seen = json_object(), .quiet = json_object()};
     json_t *projects = json_array();
     int rc = scan.seen ? recovery_sealer_load(pr->cloud->control, &scan.sealer) : -ENOMEM;
 
     arena_init(&scan.arena, PROTECTION_ARENA);
+    if (rc == 0) {
+        protection_note_sealer(pr, &scan.sealer);
+        protection_poll_shards(pr);
+    }
     identity_each_project(pr->cloud->services->identity, add_project, projects);
     if (rc == 0)
         rc = scan_each(pr, &scan, json_incref(projects), scan_project);
@@ -389,21 +516,13 @@ int protection_scan_buckets(struct protection *pr)
         rc = scan_each(pr, &scan, protection_ids(&pr->mirror, "plan/"), forget_deleted_project);
     json_decref(projects);
     json_decref(scan.seen);
+    json_decref(scan.quiet);
     arena_done(&scan.arena);
     explicit_bzero(&scan.sealer, sizeof scan.sealer);
     return rc;
 }
 
 /* --- One bucket. --- */
-
-/* Only a series that scans still visit gets new backups. The buckets of a deleted project keep those that they have. */
-static bool is_covered(struct protection *pr, const Rs__ProtectedBucket *b)
-{
-    const Rs__ProtectionPlan *plan = protection_plan(pr, b->project_id);
-
-    return !b->gone_at && !b->superseded && plan && strcmp(plan->target, b->target) == 0 &&
-           !protection_project_is_deleted(pr, b->project_id);
-}
 
 bool protection_bucket_is_due(struct protection *pr, const Rs__ProtectedBucket *b)
 {

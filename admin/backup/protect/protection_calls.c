@@ -117,7 +117,7 @@ WAITS static void refresh_fills(struct protection *pr)
 
     if (protection_is_paused(pr) || began < pr->status_fills_at)
         return;
-    recovery_find_filled(pr->cloud->services->recovery, protection_plans(pr), began + LOOK_S * NS_PER_S);
+    protection_find_filled(pr, began + LOOK_S * NS_PER_S);
     int64_t now = env_now(pr->cloud->env);
     pr->status_fills_at = now + (now - began - FREE_MS * NS_PER_MS) * PAUSE_SHARE;
 }

@@ -77,6 +77,21 @@ WAITS static int make(void *ctx, const char *key, uint32_t tries, struct arena *
     return rc;
 }
 
+static void count_wanting(const ProtobufCMessage *record, struct mirror_adder *adder)
+{
+    const Rs__ProtectedBucket *b = (const Rs__ProtectedBucket *)record;
+
+    mirror_add(adder, b->erased || b->wanted_at, "wanting");
+}
+
+/* False: protection_bucket_is_due() holds for none. */
+static bool may_any_be_due(const struct protection *pr)
+{
+    static const struct mirror_counter counter = {PROTECTED_BUCKET, count_wanting};
+
+    return mirror_sum(&pr->mirror, &counter, "wanting") > 0;
+}
+
 /* No record changes when a proxy dies or the leader moves. Deletions and failed jobs keep the agent's pause. */
 WAITS static int recheck_jobs(void *arg)
 {
@@ -87,7 +102,7 @@ WAITS static int recheck_jobs(void *arg)
     if (!pr->cloud->ready)
         return 0;
     pr->led_jobs = leads;
-    if (!begins_to_lead && pr->job[JOB_SERIES].runs % LOOK_TICKS)
+    if ((!begins_to_lead && pr->job[JOB_SERIES].runs % LOOK_TICKS) || !may_any_be_due(pr))
         return 0;
     for (const struct mirror_record *r = pr->mirror.first[PROTECTED_BUCKET]; r; r = r->after) {
         const Rs__ProtectedBucket *b = PROTECTED_BUCKET_OF(r);

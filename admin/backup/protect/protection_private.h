@@ -14,6 +14,8 @@
 #include "proto/image.pb-c.h"
 #include "proxy/backup/target/keep_until.h"
 #include "proxy/backup/target/state.h"
+#include "control/recheck.h"
+#include "storage/row/shard_watch.h"
 
 #define PROTECTION_PREFIX "protect/"
 #define CLOUD_PLAN "cloud"
@@ -57,9 +59,14 @@ struct protection {
     int64_t plans_request, images_request; /* The last 'protect now' that each of the two jobs has served. */
     int64_t image_checks_at, scan_at;      /* By env_now(). */
     int64_t status_fills_at;               /* Likewise: no status looks for filled disks before this time. */
+    struct recheck plans_recheck, images_recheck;
     struct mirror_listener listener;
     struct event plans_changed;
     json_t *merged; /* Keys: the targets, or TARGET/SERIES, whose catalogs this process has merged. */
+    struct shard_watch *watch; /* This and the next three are protection_quiet.c's. */
+    json_t *listed;            /* By project: the watch's stamp from before its accounts were listed. */
+    json_t *quiet;             /* By series: the stamp from before a read that found nothing to do. */
+    uint64_t scan_basis;       /* Hash of what both rest on, beside the records. */
 
     /* Of a recovery, on the proxy that does its work. */
     struct {
@@ -93,6 +100,7 @@ struct protection_plans protection_plans(struct protection *pr);
 uint64_t protection_place(struct protection *pr, const char *target); /* For ProtectionPlan. Never 0. */
 bool protection_is_paused(struct protection *pr); /* During a recovery, and in a rehearsal. */
 bool protection_leads(void *protection); /* This proxy has the leading agent's lock, and may work now. */
+WAITS void protection_find_filled(struct protection *pr, int64_t until); /* See recovery_find_filled(). */
 int protection_log_failure(const char *work, int rc); /* Returns 'rc'. A lost lock is no failure. */
 typedef bool protection_editor(struct protection *pr, void *record, const void *arg, struct arena *arena);
 /* Stores what 'edit' makes of a copy of the record, or of an empty one, while this proxy has the lock. 'edit' may be
@@ -117,6 +125,19 @@ WAITS int protection_scan_buckets(struct protection *pr);
 bool protection_bucket_is_due(struct protection *pr, const Rs__ProtectedBucket *b);
 WAITS int protection_bucket_work(struct series_job *job, struct arena *arena, struct error *err);
 void protection_each_bucket(struct protection *pr, protection_visit visit, void *ctx);
+
+/* protection_quiet.c */
+struct recovery_sealer;
+WAITS void protection_poll_shards(struct protection *pr);
+void protection_note_record(struct protection *pr, const char *key); /* As a mirror's listener is told. */
+void protection_note_sealer(struct protection *pr, const struct recovery_sealer *sealer); /* Before a scan. */
+/* True: each container of the project has its record, and the accounts' settings are as they were read. */
+bool protection_project_is_listed(struct protection *pr, const char *project, struct arena *arena);
+void protection_note_listing(struct protection *pr, const char *project); /* Before it begins. */
+void protection_forget_listing(struct protection *pr, const char *project);
+/* True: neither the record nor the container has changed since protection_note_quiet(). */
+bool protection_bucket_is_quiet(struct protection *pr, const Rs__ProtectedBucket *b);
+void protection_note_quiet(struct protection *pr, const char *series, uint64_t stamp);
 
 /* protection_jobs.c */
 int protection_jobs_start(struct protection *pr);

@@ -231,6 +231,11 @@ int target_own(struct targets *targets, const char *name, enum target_taking tak
                      found.cluster, name);
 }
 
+uint64_t targets_generation(const struct targets *targets)
+{
+    return targets->mirror.generation;
+}
+
 int64_t target_rolled_back_at(const struct targets *targets)
 {
     const Rs__TargetRestore *restore = target_last_restore(targets);

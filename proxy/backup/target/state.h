@@ -21,6 +21,7 @@ const Rs__TargetState *target_state(const struct targets *targets, const char *n
 const Rs__TargetRestore *target_last_restore(const struct targets *targets);
 /* When this cluster last went back to an older backup of its own control store; 0: it has not. */
 int64_t target_rolled_back_at(const struct targets *targets);
+uint64_t targets_generation(const struct targets *targets); /* Grows with each change of their records. */
 /* Stores what 'change' does to a copy of the state, unless it returns false. */
 WAITS int target_state_change(struct targets *targets, const char *name,
                               bool (*change)(Rs__TargetState *state, const void *arg), const void *arg);

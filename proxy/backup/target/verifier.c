@@ -7,6 +7,8 @@
 #include "base/periodic.h"
 #include "base/record.h"
 #include "base/schedule/flow.h"
+#include "control/recheck.h"
+#include "proxy/backup/target/state.h"
 #include "proxy/backup/target/traffic.h"
 #include "proxy/backup/target/usage.h"
 
@@ -93,14 +95,19 @@ static const struct mirror_record *find_next(const struct verifier *verifier, bo
 }
 
 /* True: a step has stored its result, so the next one need not wait. */
-WAITS static bool run_next(const struct verifier *verifier)
+WAITS static bool run_next(const struct verifier *verifier, struct recheck *recheck)
 {
     bool presence = false;
+
+    if (!recheck_is_due(recheck, verifier->mirror->env,
+                        verifier->mirror->generation + targets_generation(verifier->targets)))
+        return false;
     const struct mirror_record *record = find_next(verifier, &presence);
     struct arena arena;
 
     if (record == NULL)
         return false;
+    *recheck = (struct recheck){0};
     arena_init(&arena, STEP_ARENA);
     const void *copy = record_copy(&arena, record->message);
     task_set_flow(FLOW_SYSTEM); /* The step before has charged its own project. */
@@ -113,9 +120,10 @@ WAITS static bool run_next(const struct verifier *verifier)
 void verifier_run(const struct verifier *verifier)
 {
     struct env *env = verifier->mirror->env;
+    struct recheck recheck = {0};
 
     for (int rc = 0; rc == 0;) {
-        if (verifier->runs_here(verifier->ctx) && run_next(verifier))
+        if (verifier->runs_here(verifier->ctx) && run_next(verifier, &recheck))
             rc = task_sleep(NS_PER_MS);
         else
             rc = task_sleep_until(periodic_nearest_tick(env_now(env) + TICK_MS * NS_PER_MS, env->node_id));

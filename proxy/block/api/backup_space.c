@@ -44,6 +44,20 @@ static bool is_running(const Rs__CinderBackup *b)
     return backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_CREATE;
 }
 
+static void count_running(const ProtobufCMessage *backup, struct mirror_adder *adder)
+{
+    mirror_add(adder, is_running((const Rs__CinderBackup *)backup), "running");
+}
+
+/* Where a search for running backups begins. NULL: none runs. */
+static const struct mirror_record *first_if_any_runs(const struct cinder *cinder)
+{
+    static const struct mirror_counter counter = {BACKUP, count_running};
+
+    return mirror_sum(&cinder->rest.mirror, &counter, "running") > 0 ? cinder->rest.mirror.first[BACKUP]
+                                                                     : NULL;
+}
+
 /* --- Backups that have ended. --- */
 
 int backup_unpin(struct cinder *cinder, const char *id)
@@ -108,7 +122,7 @@ static struct disk_forecast find_forecast(const struct running *running, const s
 
 static void list_running(struct watcher *w)
 {
-    const struct mirror_record *first = w->cinder->rest.mirror.first[BACKUP];
+    const struct mirror_record *first = first_if_any_runs(w->cinder);
     size_t most = 1;
 
     for (const struct mirror_record *r = first; r; r = r->after)
@@ -259,7 +273,7 @@ void backup_space_hold_writers(void *arg)
     int64_t followed_at = 0;
 
     while (f && task_sleep(TICK_MS * NS_PER_MS) == 0) {
-        const struct mirror_record *first = cinder->rest.mirror.first[BACKUP];
+        const struct mirror_record *first = first_if_any_runs(cinder);
         bool is_short = (first || f->count) && any_policy_is_short(cinder);
         int64_t now = env_now(cinder->options.env);
 
