@@ -549,7 +549,10 @@ const struct mirror_record *mirror_get(const struct mirror *m, int kind, const c
 {
     char key[MIRROR_KEY_MAX];
 
-    return id[0] && mirror_key(key, "%s%s", m->kinds[kind].prefix, id) == 0 ? mirror_find(m, kind, key) : NULL;
+    if (!id[0] || strlen(m->kinds[kind].prefix) + strlen(id) >= sizeof key)
+        return NULL;
+    stpcpy(stpcpy(key, m->kinds[kind].prefix), id);
+    return mirror_find(m, kind, key);
 }
 
 uint64_t mirror_revision_of(const struct mirror *m, struct slice key)

@@ -31,7 +31,7 @@ enum part_state part_state(const struct recovery *recovery, const Rs__RecoveryPo
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     if (text_is(part->type, "backup")) {
-        if ((rc = cinder_backup_get(services->cinder, part->id, &arena, &backup)) == 0) {
+        if ((rc = cinder_backup_peek(services->cinder, part->id, &backup)) == 0) {
             project = backup.project;
             status = backup.status;
             reason = backup.fail_reason;

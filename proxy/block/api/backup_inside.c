@@ -63,6 +63,16 @@ int cinder_backup_get(struct cinder *cinder, const char *id, struct arena *arena
     return copy_view(mirror_get(&cinder->rest.mirror, BACKUP, id), arena, ret);
 }
 
+int cinder_backup_peek(struct cinder *cinder, const char *id, struct cinder_backup *ret)
+{
+    const struct mirror_record *record = mirror_get(&cinder->rest.mirror, BACKUP, id);
+
+    if (record == NULL)
+        return -ENOENT;
+    backup_view(BACKUP_OF(record), ret);
+    return 0;
+}
+
 static const struct mirror_record *next_record(struct cinder *cinder, const struct mirror_record *record)
 {
     return record ? record->after : cinder->rest.mirror.first[BACKUP];

@@ -58,6 +58,8 @@ struct cinder_backup {
 };
 /* As it is now. Does not wait. -ENOENT. */
 int cinder_backup_get(struct cinder *cinder, const char *id, struct arena *arena, struct cinder_backup *ret);
+/* The same, borrowed until the next wait. */
+int cinder_backup_peek(struct cinder *cinder, const char *id, struct cinder_backup *ret);
 /* The next backup, in any project and no order. 'cursor' starts as NULL. Do not wait between calls. -ENOENT: no more. */
 int cinder_backup_next(struct cinder *cinder, const void **cursor, struct arena *arena,
                        struct cinder_backup *ret);
