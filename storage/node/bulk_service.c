@@ -125,6 +125,31 @@ static bool answer_from_memory(struct row_store *store, const struct shard_state
     return row != NULL;
 }
 
+/* A probe of one row that also wants its value. False: it stays unanswered. */
+WAITS static bool read_value(struct row_store *store, struct finding *f, struct arena *arena,
+                             size_t *io_bytes)
+{
+    const Rs__RowPlace *place = f->probe->place;
+    struct slice name = pb_slice(f->probe->name);
+    struct row_found row;
+    struct row_key key;
+
+    if (row_store_read(store, place->shard.data, name, f->probe->want,
+                       (struct ballot){place->config_time, place->config_node}, place->placed, arena, &row))
+        return false;
+    note_head(f, row_key_make(&key, ROW_KEY_HEAD, place->shard.data, name), &row.head);
+    *io_bytes += row.head.meta.size + row.data.size;
+    Rs__RowBytes *value = row_head_live(&row.head) ? record_new(arena, &rs__row_bytes__descriptor) : NULL;
+    if (value) {
+        value->meta = pb_data(row.head.meta);
+        value->data = pb_data(row.data);
+        value->digest_meta = row.head.digest.meta;
+        value->digest_data = row.head.digest.data;
+    }
+    f->answer.value = value;
+    return f->answer.answered;
+}
+
 static bool note_any(void *arg, struct slice key, struct slice value)
 {
     (void)key, (void)value;
@@ -182,6 +207,7 @@ WAITS static int probe_all(struct row_store *store, const Rs__RowProbeRequest *r
     struct kv_range *ranges = arena_array(arena, struct kv_range, request->n_probes);
     struct shard_state state;
     uint32_t count = 0;
+    size_t bytes = 0;
 
     if (!body || !answers || !found || !ranges)
         return -E_OVERLOAD;
@@ -189,6 +215,10 @@ WAITS static int probe_all(struct row_store *store, const Rs__RowProbeRequest *r
         found[i] = (struct finding){.probe = request->probes[i], .answer = RS__ROW_PROBE_ANSWER__INIT};
         answers[i] = &found[i].answer;
         answers[i]->answered = admits(store, found[i].probe->place, &state);
+        if (answers[i]->answered && found[i].probe->want && bytes < ROW_BULK_BYTES) {
+            answers[i]->answered = read_value(store, &found[i], arena, &bytes);
+            continue;
+        }
         if (!answers[i]->answered || answer_from_memory(store, &state, &found[i]))
             continue;
         if (range_of(&found[i], arena, &ranges[count++]))
@@ -216,7 +246,8 @@ WAITS static int on_probe(void *ctx, const struct rpc_request *request, struct r
     bool valid = head && head->n_probes > 0 && head->n_probes <= ROW_BULK_MAX;
 
     for (size_t i = 0; valid && i < head->n_probes; i++)
-        valid = bulk_place_valid(head->probes[i]->place) && name_valid(head->probes[i]->name);
+        valid = bulk_place_valid(head->probes[i]->place) && name_valid(head->probes[i]->name) &&
+                head->probes[i]->want <= (head->probes[i]->prefix ? 0U : ROW_FULL);
     if (!valid)
         return error_set(err, -E_LIMIT, "malformed row probe");
     int rc = enter(ctx, head->device, &device);
@@ -230,15 +261,34 @@ WAITS static int on_probe(void *ctx, const struct rpc_request *request, struct r
 
 /* --- Steps. --- */
 
+static bool value_valid(const Rs__RowBytes *value)
+{
+    return value && value->meta.len <= ROW_META_MAX && value->data.len <= ROW_INLINE_MAX &&
+           row_digest_equal(row_digest_of(pb_slice(value->meta), pb_slice(value->data)),
+                            (struct row_digest){value->digest_meta, value->digest_data});
+}
+
+static bool step_row_valid(const Rs__RowAtBallot *row, Rs__RowStepRequest__Step step)
+{
+    if (!name_valid(row->name))
+        return false;
+    if (step == RS__ROW_STEP_REQUEST__STEP__ACCEPT)
+        return value_valid(row->value);
+    /* A write may expect that there is no row. */
+    return row->time != 0 || step == RS__ROW_STEP_REQUEST__STEP__PREPARE ||
+           step == RS__ROW_STEP_REQUEST__STEP__ERASE;
+}
+
 static bool step_valid(const Rs__RowStepRequest *head)
 {
     if (!head || !bulk_place_valid(head->place) || head->n_rows == 0 || head->n_rows > ROW_STEP_MAX)
         return false;
     for (size_t i = 0; i < head->n_rows; i++)
-        if (!name_valid(head->rows[i]->name) || head->rows[i]->time == 0)
+        if (!step_row_valid(head->rows[i], head->step))
             return false;
     switch (head->step) {
     case RS__ROW_STEP_REQUEST__STEP__PREPARE:
+    case RS__ROW_STEP_REQUEST__STEP__ACCEPT:
         return head->time != 0;
     case RS__ROW_STEP_REQUEST__STEP__ERASE:
         return head->time != 0 && head->meta.len > 0 && head->meta.len <= ROW_META_MAX;
@@ -279,6 +329,16 @@ static struct row_op op_of(const Rs__RowStepRequest *head, const Rs__RowAtBallot
     }
     op.kind = ROW_OP_ACCEPT;
     op.has_parent = true;
+    if (head->step == RS__ROW_STEP_REQUEST__STEP__ACCEPT) {
+        op.flags = (uint8_t)(row->value->flags & (ROW_FLAG_TOMBSTONE | ROW_FLAG_COUNTED | ROW_FLAG_EXTENTS));
+        op.size = row->value->size;
+        op.expires_s = row->value->expires_s;
+        op.meta = pb_slice(row->value->meta);
+        op.data = pb_slice(row->value->data);
+        op.digest = (struct row_digest){row->value->digest_meta, row->value->digest_data};
+        op.same_data = row->value->same_data;
+        return op;
+    }
     op.flags = ROW_FLAG_TOMBSTONE;
     op.meta = pb_slice(head->meta);
     op.digest = row_digest_of(op.meta, SLICE_NONE);

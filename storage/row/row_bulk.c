@@ -10,9 +10,10 @@
 #include "storage/row/row_notice.h"
 #include "storage/row/row_pieces.h"
 
-COUNTER(row_probes, "Rows and prefixes that background work read in bulk.");
+COUNTER(row_probes, "Rows and prefixes that were read in bulk.");
 COUNTER(row_probes_undecided, "Of these, the ones on which no quorum agreed.");
-COUNTER(row_bulk_erased, "Rows deleted in bulk by expiry and lifecycle rules.");
+COUNTER(row_bulk_erased, "Rows deleted in bulk.");
+COUNTER(row_bulk_written, "Rows written in bulk, each on the condition that it was unchanged.");
 
 enum {
     WIDEN_MS = 200,    /* Then a probe asks the replicas outside its first quorum, ... */
@@ -104,6 +105,7 @@ struct question {
     struct row_target *target; /* NULL: it can't be asked. */
     uint32_t asked, answered;  /* Bits. */
     bool tombstone;
+    Rs__RowValue *value;                                /* Of a live row that is read. */
     const Rs__RowProbeAnswer *answer[ROW_REPLICAS_MAX]; /* Owned by the fan. */
 };
 
@@ -116,6 +118,7 @@ struct probe_call {
     uint32_t count;
     struct question *question[ROW_BULK_MAX];
     uint8_t replica[ROW_BULK_MAX];
+    uint8_t want[ROW_BULK_MAX];
 };
 
 struct probing {
@@ -125,10 +128,12 @@ struct probing {
     struct question *questions;
     uint32_t count, undecided;
     bool unanimous; /* A quorum is not enough. */
+    uint8_t want;   /* enum row_want; 0: no values. */
+    struct arena *values;
     struct probe_call *calls;
 };
 
-static void enlist(struct probing *p, struct question *q, uint8_t replica)
+static void enlist(struct probing *p, struct question *q, uint8_t replica, bool with_value)
 {
     uint16_t device = q->target->device[replica];
     struct probe_call *call = p->calls;
@@ -148,6 +153,7 @@ static void enlist(struct probing *p, struct question *q, uint8_t replica)
     if (call->count == ROW_BULK_MAX)
         return;
     call->question[call->count] = q;
+    call->want[call->count] = with_value ? p->want : 0;
     call->replica[call->count++] = replica;
     q->asked |= UINT32_C(1) << replica;
 }
@@ -168,6 +174,7 @@ static bool fill_probes(struct rpc_message *message, const struct probe_call *ca
         list[i]->place = row_place_of(message, call->question[i]->target);
         list[i]->name = row_copy_bin(message, probe->name);
         list[i]->prefix = probe->prefix;
+        list[i]->want = call->want[i];
         list[i]->blob = row_copy_bin(message, probe->blob);
         if (!list[i]->place || !list[i]->name.data || (probe->blob.size && !list[i]->blob.data))
             return false;
@@ -189,7 +196,7 @@ static void ask(struct probing *p, bool all)
             if (!all && row_quorum(&q->target->members, q->asked))
                 break;
             if (!(q->asked >> replica & 1) && reachable(q->target, replica))
-                enlist(p, q, replica);
+                enlist(p, q, replica, all || q->asked == 0);
         }
     }
     for (struct probe_call *call = p->calls; call && !call->sent; call = call->next) {
@@ -207,6 +214,30 @@ static bool same_answer(const Rs__RowProbeAnswer *a, const Rs__RowProbeAnswer *b
     return a->hash == b->hash && a->time == b->time && a->node == b->node && a->references == b->references;
 }
 
+/* NULL unless the bytes are what their digest says. */
+static Rs__RowValue *unpack_value(const struct probing *p, const Rs__RowBytes *bytes)
+{
+    struct row_digest digest = row_digest_of(pb_slice(bytes->meta), pb_slice(bytes->data));
+
+    if (digest.meta != bytes->digest_meta || (p->want == ROW_FULL && digest.data != bytes->digest_data))
+        return NULL;
+    Rs__RowValue *value = row_unpack(&rs__row_value__descriptor, pb_slice(bytes->meta), p->values);
+    if (!value || p->want != ROW_FULL || bytes->data.len == 0)
+        return value;
+    value->data = pb_data(arena_dup(p->values, pb_slice(bytes->data)));
+    return value->data.data ? value : NULL;
+}
+
+static bool take_value(const struct probing *p, struct question *q, uint32_t agreeing)
+{
+    for (; agreeing && !q->value; agreeing &= agreeing - 1) {
+        const Rs__RowBytes *bytes = q->answer[__builtin_ctz(agreeing)]->value;
+
+        q->value = bytes ? unpack_value(p, bytes) : NULL;
+    }
+    return q->value != NULL;
+}
+
 static void take_answer(struct probing *p, struct question *q, uint8_t replica,
                         const Rs__RowProbeAnswer *answer)
 {
@@ -220,6 +251,8 @@ static void take_answer(struct probing *p, struct question *q, uint8_t replica,
         if ((q->answered >> i & 1) && same_answer(q->answer[i], answer))
             agreeing |= UINT32_C(1) << i;
     if (p->unanimous ? agreeing != all_of(q->target) : !row_quorum(&q->target->members, agreeing))
+        return;
+    if (p->want && answer->time && !answer->tombstone && !take_value(p, q, agreeing))
         return;
     q->probe->decided = true;
     q->probe->references = answer->references;
@@ -289,6 +322,54 @@ WAITS void row_probe_many(struct row_client *client, struct row_probe *probes, u
     arena_done(&arena);
 }
 
+/* One probe of each row that is still undecided. Returns how many it has decided. */
+WAITS static uint32_t read_undecided(struct probing *p, const struct shard *shard, struct row_reading *rows,
+                                     uint32_t count, int64_t deadline)
+{
+    struct site *sites = arena_array(p->arena, struct site, count);
+    struct row_probe *probes = arena_array(p->arena, struct row_probe, count);
+    struct row_reading **asked = arena_array(p->arena, struct row_reading *, count);
+
+    p->questions = arena_array(p->arena, struct question, count);
+    if (!sites || !probes || !asked || !p->questions)
+        return 0;
+    for (struct row_reading *row = rows; row < rows + count; row++) {
+        uint32_t at = p->count;
+
+        if (row->decided || !site_find(&sites[at], p->client, shard, row->name, false))
+            continue;
+        probes[at].name = row->name;
+        p->questions[at] = (struct question){.probe = &probes[at], .target = &sites[at].target};
+        asked[p->count++] = row;
+    }
+    if (p->count)
+        run_probing(p, deadline);
+    for (uint32_t i = 0; i < p->count; i++) {
+        Rs__RowValue *value = p->questions[i].value;
+
+        asked[i]->decided = probes[i].decided;
+        asked[i]->state = (struct row_state){value != NULL, probes[i].ballot, value};
+    }
+    return p->count - p->undecided;
+}
+
+WAITS void row_read_many(struct row_client *client, const struct shard *shard, struct row_reading *rows,
+                         uint32_t count, enum row_want want, int64_t deadline, struct arena *arena)
+{
+    assert(count <= ROW_BULK_MAX);
+    for (uint32_t i = 0; i < count; i++)
+        rows[i].decided = false;
+    /* A reply has room for only some large values. Each further round decides at least one row. */
+    for (bool again = count > 0; again && !task_cancelled();) {
+        struct arena own;
+        struct probing p = {.client = client, .arena = &own, .want = (uint8_t)want, .values = arena};
+
+        arena_init(&own, RPC_MESSAGE_ARENA_MAX);
+        again = read_undecided(&p, shard, rows, count, deadline) > 0 && p.undecided > 0;
+        arena_done(&own);
+    }
+}
+
 /* --- Steps. --- */
 
 /* Some rows of one place. After each step only those remain that passed it. */
@@ -297,13 +378,33 @@ struct stepping {
     struct row_at *row[ROW_STEP_MAX];
     uint32_t count;
     struct ballot ballot; /* Proposed. */
-    struct slice meta;
+    struct slice meta;    /* ERASE */
 };
 
 struct votes {
     uint32_t granted[ROW_STEP_MAX];       /* Bits. */
     struct ballot accepted[ROW_STEP_MAX]; /* The highest among those who promised. */
 };
+
+static Rs__RowBytes *pack_value(struct rpc_message *message, const struct row_at *row)
+{
+    Rs__RowBytes *bytes = record_new(&message->arena, &rs__row_bytes__descriptor);
+    struct row_proposal packed;
+
+    if (!bytes || row_proposal_pack(&packed, row->value, NULL))
+        return NULL;
+    bytes->meta = row_copy_bin(message, slice_of(packed.buf->data, packed.meta_size));
+    bytes->data = row_copy_bin(message, slice_of(packed.buf->data + packed.meta_size, packed.data_size));
+    bytes->digest_meta = packed.digest.meta;
+    bytes->digest_data = packed.digest.data;
+    bytes->flags = packed.flags;
+    bytes->size = packed.size;
+    bytes->expires_s = packed.expires_s;
+    bytes->same_data = row->same_data;
+    bool whole = bytes->meta.data && (bytes->data.data || packed.data_size == 0);
+    row_proposal_done(&packed);
+    return whole ? bytes : NULL;
+}
 
 static bool fill_step(struct rpc_message *message, const struct stepping *s, Rs__RowStepRequest__Step step,
                       uint16_t device)
@@ -321,6 +422,8 @@ static bool fill_step(struct rpc_message *message, const struct stepping *s, Rs_
         list[i]->time = s->row[i]->ballot.time;
         list[i]->node = s->row[i]->ballot.node;
         if (!list[i]->name.data)
+            return false;
+        if (step == RS__ROW_STEP_REQUEST__STEP__ACCEPT && !(list[i]->value = pack_value(message, s->row[i])))
             return false;
     }
     request->device = device;
@@ -391,7 +494,7 @@ static bool passed(const struct stepping *s, Rs__RowStepRequest__Step step, cons
     if (!row_quorum(&s->target->members, votes->granted[i]))
         return false;
     /* The condition, on the highest accepted value of the quorum that promised. */
-    return step == RS__ROW_STEP_REQUEST__STEP__ERASE || mutant(MUTANT_EXPIRE_BLIND) ||
+    return step != RS__ROW_STEP_REQUEST__STEP__PREPARE || mutant(MUTANT_EXPIRE_BLIND) ||
            ballot_compare(votes->accepted[i], s->row[i]->ballot) == 0;
 }
 
@@ -411,14 +514,16 @@ WAITS static void run_step(struct stepping *s, Rs__RowStepRequest__Step step, in
 
 static void mark_done(const struct stepping *s)
 {
-    for (uint32_t i = 0; i < s->count; i++)
+    for (uint32_t i = 0; i < s->count; i++) {
         s->row[i]->done = true;
+        s->row[i]->written = s->ballot;
+    }
 }
 
-/* --- Conditional deletes. --- */
+/* --- Conditional writes. --- */
 
 /* Ballots need to differ only within a row, so one serves all. */
-WAITS static void erase(struct stepping *s, int64_t deadline)
+WAITS static void write_rows(struct stepping *s, Rs__RowStepRequest__Step step, int64_t deadline)
 {
     struct ballot above = {0};
     uint32_t kept = 0;
@@ -432,9 +537,14 @@ WAITS static void erase(struct stepping *s, int64_t deadline)
     s->count = kept;
     s->ballot = row_next_ballot(s->target->client, above);
     run_step(s, RS__ROW_STEP_REQUEST__STEP__PREPARE, deadline);
-    run_step(s, RS__ROW_STEP_REQUEST__STEP__ERASE, deadline);
+    for (uint32_t i = 0; i < s->count; i++)
+        s->row[i]->sent = true;
+    run_step(s, step, deadline);
     mark_done(s);
-    counter_add(row_bulk_erased, s->count);
+    if (step == RS__ROW_STEP_REQUEST__STEP__ERASE)
+        counter_add(row_bulk_erased, s->count);
+    else
+        counter_add(row_bulk_written, s->count);
 }
 
 static bool same_site(const struct site *a, const struct site *b)
@@ -444,10 +554,63 @@ static bool same_site(const struct site *a, const struct site *b)
 }
 
 /* A row that a cut may have to keep is left to the caller. */
-WAITS static bool site_find_erasable(struct site *site, struct row_client *client, const struct shard *shard,
+WAITS static bool site_find_writable(struct site *site, struct row_client *client, const struct shard *shard,
                                      struct slice name)
 {
     return site_find(site, client, shard, name, false) && !(site->target.cut && row_cut_covers(name));
+}
+
+/* Counts the row's value into a message. False: the message has no room for it. */
+static bool add_value(const struct stepping *s, const struct row_at *row, size_t *io_bytes)
+{
+    *io_bytes += s->meta.size ? 0 : rs__row_value__get_packed_size(row->value);
+    return *io_bytes <= ROW_BULK_BYTES;
+}
+
+static void notice_chosen(const struct stepping *s, const struct row_at *row,
+                          const struct row_proposal *tombstone)
+{
+    struct row_proposal own;
+
+    if (tombstone) {
+        row_notice_chosen(s->target, row->name, s->ballot, tombstone);
+    } else if (row_proposal_pack(&own, row->value, NULL) == 0) {
+        row_notice_chosen(s->target, row->name, s->ballot, &own);
+        row_proposal_done(&own);
+    }
+}
+
+/* In runs of neighbours that are in the same piece. 'tombstone' NULL: each row has its own value. */
+WAITS static void write_runs(struct row_client *client, const struct shard *shard, struct row_at *rows,
+                             uint32_t count, const struct row_proposal *tombstone, int64_t deadline)
+{
+    struct slice meta = tombstone ? slice_of(tombstone->buf->data, tombstone->meta_size) : SLICE_NONE;
+    struct site site, other;
+
+    for (uint32_t at = 0; at < count && !task_cancelled();) {
+        struct stepping s = {.target = &site.target, .meta = meta};
+        size_t bytes = 0;
+
+        s.row[s.count++] = &rows[at++];
+        if (!add_value(&s, s.row[0], &bytes) || !site_find_writable(&site, client, shard, s.row[0]->name))
+            continue;
+        while (at < count && s.count < ROW_STEP_MAX && add_value(&s, &rows[at], &bytes) &&
+               site_find_writable(&other, client, shard, rows[at].name) && same_site(&site, &other))
+            s.row[s.count++] = &rows[at++];
+        write_rows(&s, tombstone ? RS__ROW_STEP_REQUEST__STEP__ERASE : RS__ROW_STEP_REQUEST__STEP__ACCEPT,
+                   deadline);
+        for (uint32_t i = 0; i < s.count; i++)
+            notice_chosen(&s, s.row[i], tombstone);
+    }
+}
+
+WAITS void row_swap_many(struct row_client *client, const struct shard *shard, struct row_at *rows,
+                         uint32_t count, int64_t deadline)
+{
+    assert(count <= ROW_BULK_MAX);
+    for (uint32_t i = 0; i < count; i++)
+        rows[i].sent = rows[i].done = false;
+    write_runs(client, shard, rows, count, NULL, deadline);
 }
 
 WAITS void row_erase_many(struct row_client *client, const struct shard *shard, struct row_at *rows,
@@ -455,29 +618,14 @@ WAITS void row_erase_many(struct row_client *client, const struct shard *shard, 
 {
     Rs__RowValue value = RS__ROW_VALUE__INIT;
     struct row_proposal tombstone;
-    struct site site, other;
 
     assert(count <= ROW_BULK_MAX);
     for (uint32_t i = 0; i < count; i++)
-        rows[i].done = false;
+        rows[i].sent = rows[i].done = false;
     value.tombstone = true;
     if (row_proposal_pack(&tombstone, &value, NULL))
         return;
-    /* In runs of neighbours that are in the same piece. */
-    for (uint32_t at = 0; at < count && !task_cancelled();) {
-        struct stepping s = {.target = &site.target,
-                             .meta = slice_of(tombstone.buf->data, tombstone.meta_size)};
-
-        s.row[s.count++] = &rows[at++];
-        if (!site_find_erasable(&site, client, shard, s.row[0]->name))
-            continue;
-        while (at < count && s.count < ROW_STEP_MAX &&
-               site_find_erasable(&other, client, shard, rows[at].name) && same_site(&site, &other))
-            s.row[s.count++] = &rows[at++];
-        erase(&s, deadline);
-        for (uint32_t i = 0; i < s.count; i++)
-            row_notice_chosen(s.target, s.row[i]->name, s.ballot, &tombstone);
-    }
+    write_runs(client, shard, rows, count, &tombstone, deadline);
     row_proposal_done(&tombstone);
 }
 
