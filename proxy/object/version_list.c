@@ -10,7 +10,7 @@
 #include "proxy/object/version.h"
 #include "storage/row/row_cut.h"
 
-enum { WINDOW = 1000, WINDOW_TRIES = 8, WINDOW_ARENA = 16 * 1024 * 1024 };
+enum { WINDOW = 1000, WINDOW_SLACK = 2, WINDOW_TRIES = 8, WINDOW_ARENA = 16 * 1024 * 1024 };
 
 struct version_listing {
     struct object_service      *s;
@@ -197,11 +197,21 @@ WAITS static int take_row(struct version_listing *l, const struct row_entry *e, 
     return emit_version(l, e, meta, false);
 }
 
+/* The row of the version at which the page before ended, so that a page does not pass all newer ones again. */
+static struct slice resume_row(struct version_listing *l, struct row_name *row)
+{
+    const struct version_ref *version = &l->range->after_version;
+
+    if (l->head && l->head->null_key.len == VERSION_BYTES && memcmp(l->head->null_key.data, version->id, VERSION_BYTES) >= 0)
+        l->null_seen = true;   /* It belongs to an earlier page. */
+    return name_version(row, l->name, version->id);
+}
+
 /* Version rows of the names in (after, upto]; upto empty: all. With 'with_after' those of 'after' as well. */
 WAITS static int take_rows(struct version_listing *l, struct slice after, bool with_after, struct slice upto,
                            bool upto_fold)
 {
-    struct row_range r = { .limit = WINDOW, .uncounted = true };
+    struct row_range r = { .uncounted = true };
     struct row_page  page = { .more = true };
     struct row_name  prefix, begin, end;
     int              rc = 0;
@@ -214,13 +224,19 @@ WAITS static int take_rows(struct version_listing *l, struct slice after, bool w
         if (!with_after)
             begin.bytes[r.after.size - 1] = slice_equal(fold_of(l, after), after) ? 0xff : 1;
     }
-    if (l->cut && upto.size) {   /* Else each window would pass all versions that are newer than the cut. */
+    if (with_after && !l->passed && !l->range->after_version.null_version)
+        r.after = resume_row(l, &begin);
+    if (upto.size && !upto_fold) {
         r.before = name_versions(&end, upto);
         end.bytes[r.before.size - 1] = 1;
     }
     while (rc == 0 && !l->more && page.more) {
         struct slice skip = SLICE_NONE;
+        uint32_t     room = l->range->limit - l->count;
 
+        /* Rows that are not listed, such as those of heads, can be many: so each further page is twice as long. */
+        r.limit = 2 * r.limit > room + WINDOW_SLACK ? 2 * r.limit : room + WINDOW_SLACK;
+        r.limit = r.limit < WINDOW ? r.limit : WINDOW;
         arena_reset(&l->rows_arena);
         rc = row_cut_list(l->s->options.rows, l->shard, l->cut, &r, l->deadline, &l->rows_arena, &page, NULL);
         for (uint32_t i = 0; rc == 0 && !l->more && i < page.count && !skip.size; i++) {
