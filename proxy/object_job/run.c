@@ -76,6 +76,7 @@ static int resume_caller(struct job_run *run)
 struct page_work {
     struct job_run *run;
     const struct version_page *page;
+    bool current; /* Which versions are visited. */
     int rc;
     struct error err;
 };
@@ -130,8 +131,10 @@ WAITS static void visit_item(void *arg, uint32_t at)
 {
     struct page_work *work = arg;
     const struct version_item *item = &work->page->items[at];
-    int rc = work->rc == 0 && job_covers(work->run->job, item) ? visit_object(work->run, item) : 0;
 
+    if (work->rc || item->current != work->current || !job_covers(work->run->job, item))
+        return;
+    int rc = visit_object(work->run, item);
     if (rc && work->rc == 0) {
         work->rc = rc;
         work->err = *work->run->err;
@@ -154,8 +157,12 @@ WAITS static int visit_page(struct job_run *run, struct container *bucket, const
     }
     if (work.rc)
         return work.rc;
-    task_each(env->sched, "object.job", page->count,
-              job_renames(run->job) ? RENAMES_AT_ONCE : DELETIONS_AT_ONCE, visit_item, &work);
+    /* Current versions come last, or each deletion would bring back a version that is to go as well. */
+    for (int pass = 0; pass < 2; pass++) {
+        work.current = pass == 1;
+        task_each(env->sched, "object.job", page->count,
+                  job_renames(run->job) ? RENAMES_AT_ONCE : DELETIONS_AT_ONCE, visit_item, &work);
+    }
     if (task_cancelled())
         return -ECANCELED;
     if (work.rc) {
