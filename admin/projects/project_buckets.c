@@ -7,6 +7,8 @@
 #include "admin/services.h"
 #include "base/progress.h"
 #include "proxy/object/bucket_flow.h"
+#include "proxy/object/replication.h"
+#include "proxy/object/version_bulk.h"
 #include "proxy/object/version_id.h"
 
 enum { PAGE = 200, PAGE_BYTES = 16 * 1024 * 1024, DELETES_AT_ONCE = 16, CALL_MS = 15000 };
@@ -103,7 +105,6 @@ struct emptying {
     struct project_round *round;
     struct container *bucket;
     struct version_page page;
-    uint32_t next; /* Of the page. */
     bool only_counts;
     uint64_t held, retained, until_us;
     int rc;
@@ -121,32 +122,30 @@ static bool is_locked(struct emptying *e, const Rs__ObjectMeta *meta)
     return retained || meta->legal_hold;
 }
 
-WAITS static void delete_versions(void *arg)
+WAITS static int delete_versions(struct emptying *e, struct arena *arena, struct error *err)
 {
-    struct emptying *e = arg;
-    struct cloud *cloud = e->round->cloud;
-    char text[VERSION_TEXT_MAX + 1];
-    struct arena arena;
+    struct version_deletion *items = arena_array(arena, struct version_deletion, e->page.count);
+    struct version_deletions all = {.items = arena_array(arena, struct version_deletion *, e->page.count),
+                                    .width = DELETES_AT_ONCE,
+                                    .step_ms = CALL_MS};
 
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    while (e->rc == 0 && e->next < e->page.count) {
-        const struct version_item *item = &e->page.items[e->next++];
-        struct object_deletion deletion = {0};
-        struct object_deleted deleted;
-        struct error err;
+    if (!items || !all.items)
+        return -ENOMEM;
+    for (uint32_t i = 0; i < e->page.count; i++) {
+        const struct version_item *item = &e->page.items[i];
 
         if (is_locked(e, item->meta) || e->only_counts)
             continue;
-        int rc = version_parse(version_text(item->meta, text), &deletion.version);
-        if (rc == 0)
-            rc = object_delete_version(cloud->services->objects, e->bucket, item->name, &deletion,
-                                       cloud_deadline(cloud, CALL_MS), &arena, &deleted, &err);
-        e->round->removed += rc == 0;
-        if (rc != 0 && rc != -ENOENT)
-            e->rc = rc;
-        arena_reset(&arena);
+        items[i] = (struct version_deletion){item->name, replica_ref(item->meta), .listed = item};
+        all.items[all.count++] = &items[i];
     }
-    arena_done(&arena);
+    int rc = object_delete_versions(e->round->cloud->services->objects, e->bucket, &all, err);
+    for (uint32_t i = 0; i < e->page.count; i++) {
+        e->round->removed += items[i].ended && items[i].rc == 0;
+        if (rc == 0 && items[i].rc != -ENOENT)
+            rc = items[i].rc;
+    }
+    return rc;
 }
 
 WAITS static int empty_bucket(struct emptying *e, struct error *err)
@@ -160,12 +159,11 @@ WAITS static int empty_bucket(struct emptying *e, struct error *err)
     arena_init(&arena, PAGE_BYTES);
     do {
         arena_reset(&arena);
-        e->next = 0;
         e->rc = object_list_versions(cloud->services->objects, e->bucket, &range,
                                      cloud_deadline(cloud, CALL_MS), &arena, &e->page, err);
         if (e->rc != 0 || e->page.count == 0)
             break;
-        env_parallel(cloud->env, "project.empty", DELETES_AT_ONCE, delete_versions, e);
+        e->rc = delete_versions(e, &arena, err);
         const struct version_item *item = &e->page.items[e->page.count - 1];
         assert(item->name.size <= sizeof last);
         range.after = slice_of(memcpy(last, item->name.data, item->name.size), item->name.size);

@@ -141,14 +141,7 @@ WAITS static int delete_head(struct deleting *d, struct head *head, struct error
     }
     head->meta->dying = true;
     rc = head_swap(w, head, &value, head->meta, err);
-    if (rc)
-        return rc;
-    /* From here on it goes, whoever ends it and whatever becomes of the configuration. */
-    w->held.shard.config = (struct ballot) { 0, 0 };
-    rc = head_read(w, ROW_FULL, head, err);
-    if (rc == 0 && head->meta && head->meta->dying)
-        rc = version_finish_dying(w, head, err);
-    return rc && rc != -ECANCELED ? -E_UNSURE : rc;
+    return rc ? rc : version_end_deletion(w, err);
 }
 
 /* A noncurrent version: its row goes. -EAGAIN: it was changed meanwhile, or is the head by now. */

@@ -323,6 +323,19 @@ WAITS static int note_before(struct event_change *change, struct object_service 
     return edited_hash(change->event.type, object.meta, &change->arena, &change->intent.before);
 }
 
+bool event_is_wanted(struct object_service *service, const struct container *container, struct slice name,
+                     enum event_type type)
+{
+    struct event_change *change;
+
+    if (change_new(service->options.events, container->config, name, type, &change))
+        return true;
+    if (!change)
+        return false;
+    change_free(change);
+    return true;
+}
+
 int event_begin(struct object_service *service, struct container *container, struct slice name,
                 const struct event_subject *subject, int64_t deadline, struct event_change **ret_change,
                 struct error *err)

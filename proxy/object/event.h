@@ -65,6 +65,10 @@ struct event_subject {
 enum event_type event_deletion_type(const struct container *container,
                                     const struct object_deletion *deletion);
 
+/* Might a rule want the change? */
+bool event_is_wanted(struct object_service *service, const struct container *container, struct slice name,
+                     enum event_type type);
+
 struct event_change;
 /* Before a change that is over by 'deadline'. '*ret_change' is NULL if no rule wants it. -ENOBUFS: a backlog is
  * full. After any error the change must not be made. */

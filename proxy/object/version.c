@@ -11,7 +11,7 @@ COUNTER(version_contended, "Tries of a change that met another change of the sam
 COUNTER(version_restored, "Noncurrent versions that became current since the one after them was deleted.");
 COUNTER(version_finished, "Deletions of a version that somebody else had begun.");
 
-enum { GONE_WAIT_MS = 20, RESTORE_PAGE = 16, RESTORE_TRIES = 8, BACKOFF_US_MAX = 64000 };
+enum { GONE_WAIT_MS = 20, RESTORE_PAGE = 2, RESTORE_TRIES = 8, BACKOFF_US_MAX = 64000 };
 
 /* --- Work on a name. --- */
 
@@ -81,23 +81,29 @@ bool value_expired(struct object_service *s, const Rs__RowValue *value)
     return value->expires_s && (int64_t)value->expires_s <= env_wall_certain(s->options.env) / NS_PER_S;
 }
 
+int head_unpack(struct object_service *s, struct arena *arena, struct head *head, struct error *err)
+{
+    if (!head->row.exists)
+        return 0;
+    head->meta = RECORD_UNPACK(arena, rs__object_meta, pb_slice(head->row.value->meta));
+    if (!head->meta)
+        return error_set(err, -E_CORRUPT, "the object's metadata can't be read");
+    head->row.value->size = meta_stored(head->meta, head->row.value->size);
+    head->present = !head->meta->delete_marker && !value_expired(s, head->row.value);
+    return 0;
+}
+
 WAITS int head_read(struct name_work *w, enum row_want want, struct head *ret_head, struct error *err)
 {
     struct head h = { .read_at = env_now(w->service->options.env) };
     int         rc;
 
     rc = row_read(w->service->options.rows, &w->held.shard, w->name, want, w->deadline, &w->arena, &h.row, err);
-    if (rc)
-        return rc;
-    if (h.row.exists) {
-        h.meta = RECORD_UNPACK(&w->arena, rs__object_meta, pb_slice(h.row.value->meta));
-        if (!h.meta)
-            return error_set(err, -E_CORRUPT, "the object's metadata can't be read");
-        h.row.value->size = meta_stored(h.meta, h.row.value->size);
-        h.present = !h.meta->delete_marker && !value_expired(w->service, h.row.value);
-    }
-    *ret_head = h;
-    return 0;
+    if (rc == 0)
+        rc = head_unpack(w->service, &w->arena, &h, err);
+    if (rc == 0)
+        *ret_head = h;
+    return rc;
 }
 
 WAITS static int take_turn(struct name_work *w, struct error *err)
@@ -171,20 +177,27 @@ static int swap_decide(void *ctx, const struct row_state *now, struct arena *are
     return 0;
 }
 
+int value_set_meta(struct arena *arena, Rs__RowValue *value, const Rs__ObjectMeta *meta, struct error *err)
+{
+    struct slice packed = record_pack(arena, &meta->base);
+
+    if (!packed.data)
+        return error_set(err, -ENOMEM, "too much metadata");
+    value->meta = pb_data(packed);
+    if (meta->kept_size)
+        value->size = 0;
+    return 0;
+}
+
 WAITS int head_swap_row(struct name_work *w, struct slice name, const struct head *head, Rs__RowValue *value,
                         Rs__ObjectMeta *meta, struct error *err)
 {
     struct swap swap = { head->row.ballot, value };
     bool        same_data = head->row.exists && value->data.len && value->data.data == head->row.value->data.data;
+    int         rc = meta ? value_set_meta(&w->arena, value, meta, err) : 0;
 
-    if (meta) {
-        struct slice packed = record_pack(&w->arena, &meta->base);
-        if (!packed.data)
-            return error_set(err, -ENOMEM, "too much metadata");
-        value->meta = pb_data(packed);
-        if (meta->kept_size)
-            value->size = 0;
-    }
+    if (rc)
+        return rc;
     return row_replace(w->service->options.rows, &w->held.shard, name, swap_decide, &swap, same_data, step_deadline(w, head),
                        &w->arena, err);
 }
@@ -226,34 +239,38 @@ static int archive_decide(void *ctx, const struct row_state *now, struct arena *
     return 0;
 }
 
+Rs__RowValue *version_archived_value(struct arena *arena, const struct head *head)
+{
+    Rs__RowValue  *value = arena_new(arena, Rs__RowValue);
+    Rs__ObjectMeta meta = *head->meta;
+    uint8_t        key[VERSION_BYTES];
+
+    if (!value)
+        return NULL;
+    meta_key(head->meta, key);
+    meta.null_version = meta_is_null(head->meta);
+    meta.version = pb_data(slice_of(key, sizeof key));
+    meta.null_key = pb_data(SLICE_NONE);
+    meta.kept_size = 0;
+    meta.source_time = head->row.ballot.time;
+    meta.source_node = head->row.ballot.node;
+    *value = *head->row.value;
+    value->counted = false;
+    value->expires_s = 0;   /* Expiry makes an object noncurrent; that it is already. */
+    return value_set_meta(arena, value, &meta, NULL) ? NULL : value;
+}
+
 /* The head's value to the row of its version. -EAGAIN: that version was deleted meanwhile, or is to be. */
 WAITS static int archive(struct name_work *w, const struct head *head, struct error *err)
 {
-    Rs__RowValue    *value = arena_new(&w->arena, Rs__RowValue);
-    Rs__ObjectMeta  *meta = arena_new(&w->arena, Rs__ObjectMeta);
-    struct archiving a = { .source = head->row.ballot, .value = value };
+    struct archiving a = { .source = head->row.ballot, .value = version_archived_value(&w->arena, head) };
     struct row_name *row = arena_new(&w->arena, struct row_name);
     uint8_t          key[VERSION_BYTES];
-    struct slice     packed;
     int              rc;
 
-    if (!value || !meta || !row)
+    if (!a.value || !row)
         return error_set(err, -ENOMEM, "out of memory");
     meta_key(head->meta, key);
-    *meta = *head->meta;
-    meta->null_version = meta_is_null(head->meta);
-    meta->version = pb_data(slice_of(key, sizeof key));
-    meta->null_key = pb_data(SLICE_NONE);
-    meta->kept_size = 0;
-    meta->source_time = head->row.ballot.time;
-    meta->source_node = head->row.ballot.node;
-    packed = record_pack(&w->arena, &meta->base);
-    if (!packed.data)
-        return error_set(err, -ENOMEM, "too much metadata");
-    *value = *head->row.value;
-    value->meta = pb_data(packed);
-    value->counted = false;
-    value->expires_s = 0;   /* Expiry makes an object noncurrent; that it is already. */
     rc = row_update(w->service->options.rows, &w->held.shard, name_version(row, w->name, key), archive_decide, &a,
                     step_deadline(w, head), &w->arena, NULL, NULL, err);
     if (rc == 0)
@@ -304,6 +321,13 @@ void version_stamp(struct name_work *w, const struct head *head, Rs__ObjectMeta 
     meta->null_version = w->container->config->versioning == VERSIONING_SUSPENDED;
 }
 
+void version_pass_null_key(const struct head *head, Rs__ObjectMeta *meta, uint8_t key[VERSION_BYTES])
+{
+    meta_key(head->meta, key);
+    if (!meta_is_null(meta))
+        meta->null_key = meta_is_null(head->meta) ? pb_data(slice_of(key, VERSION_BYTES)) : head->meta->null_key;
+}
+
 WAITS int version_replace(struct name_work *w, const struct head *head, Rs__RowValue *value, Rs__ObjectMeta *meta,
                           struct error *err)
 {
@@ -321,9 +345,7 @@ WAITS int version_replace(struct name_work *w, const struct head *head, Rs__RowV
     if (rc || placed)
         return rc;
     if (head->meta) {
-        meta_key(head->meta, key);
-        if (!null)
-            meta->null_key = was_null ? pb_data(slice_of(key, VERSION_BYTES)) : head->meta->null_key;
+        version_pass_null_key(head, meta, key);
         rc = upload_settle(w, head->meta, err);
         if (rc == 0 && !(null && was_null))
             rc = archive(w, head, err);
@@ -491,4 +513,16 @@ WAITS int version_finish_dying(struct name_work *w, const struct head *head, str
             rc = error_set(err, -E_UNAVAILABLE, "too many others change the object at once");
     }
     return rc;
+}
+
+WAITS int version_end_deletion(struct name_work *w, struct error *err)
+{
+    struct head head;
+
+    /* From here on it goes, whoever ends it and whatever becomes of the configuration. */
+    w->held.shard.config = (struct ballot) { 0, 0 };
+    int rc = head_read(w, ROW_FULL, &head, err);
+    if (rc == 0 && head.meta && head.meta->dying)
+        rc = version_finish_dying(w, &head, err);
+    return rc && rc != -ECANCELED ? -E_UNSURE : rc;
 }

@@ -49,6 +49,8 @@ struct head {
     bool             present;    /* An object for readers: no marker, not expired. */
     int64_t          read_at;    /* env_now() */
 };
+/* Fills in the rest from 'row'. */
+int head_unpack(struct object_service *s, struct arena *arena, struct head *head, struct error *err);
 WAITS int head_read(struct name_work *w, enum row_want want, struct head *ret_head, struct error *err);
 /* The same before a change: after waiting for the name's turn, and finishing a deletion of its version that is under way. */
 WAITS int head_settled(struct name_work *w, struct head *ret_head, struct error *err);
@@ -61,6 +63,9 @@ WAITS int head_swap(struct name_work *w, const struct head *head, Rs__RowValue *
 /* The same of another row, read as 'head' is. */
 WAITS int head_swap_row(struct name_work *w, struct slice name, const struct head *head, Rs__RowValue *value,
                         Rs__ObjectMeta *meta, struct error *err);
+
+/* Packs the metadata into the value. */
+int value_set_meta(struct arena *arena, Rs__RowValue *value, const Rs__ObjectMeta *meta, struct error *err);
 
 bool meta_is_null(const Rs__ObjectMeta *meta);
 /* Stored bytes of the object, from its row's size. */
@@ -75,6 +80,10 @@ bool value_expired(struct object_service *s, const Rs__RowValue *value);
 
 /* Gives 'meta' its version, after the head's; 'version' is where its bytes are kept. */
 void version_stamp(struct name_work *w, const struct head *head, Rs__ObjectMeta *meta, uint8_t version[VERSION_BYTES]);
+/* Lets 'meta', which replaces the head, name the null version that will count; 'key' is where its bytes are kept. */
+void version_pass_null_key(const struct head *head, Rs__ObjectMeta *meta, uint8_t key[VERSION_BYTES]);
+/* The head's value as the row of its version holds it. NULL: no memory. */
+Rs__RowValue *version_archived_value(struct arena *arena, const struct head *head);
 /* Replaces the head by a new version, keeping what is to be kept. -EAGAIN: begin again. */
 WAITS int version_replace(struct name_work *w, const struct head *head, Rs__RowValue *value, Rs__ObjectMeta *meta,
                           struct error *err);
@@ -91,6 +100,8 @@ WAITS int version_missed(struct name_work *w, const struct head *head, const str
 WAITS int version_stays(struct name_work *w, const struct head *head, Rs__ObjectMeta *meta, struct error *err);
 /* Ends the deletion of a dying head. 0 also when somebody else did. */
 WAITS int version_finish_dying(struct name_work *w, const struct head *head, struct error *err);
+/* The same for whoever has marked the head, under any configuration. -E_UNSURE: it is left to the next writer. */
+WAITS int version_end_deletion(struct name_work *w, struct error *err);
 
 /* Judges; -E_CONDITION. 'meta' may be NULL when it is not 'present'. */
 int condition_judge(const struct object_condition *condition, bool present, const Rs__ObjectMeta *meta,

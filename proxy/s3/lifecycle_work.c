@@ -9,6 +9,7 @@
 #include "proxy/object/event.h"
 #include "proxy/object/replication.h"
 #include "proxy/object/manifest.h"
+#include "proxy/object/version_bulk.h"
 #include "proxy/object/version_id.h"
 #include "proxy/s3/lifecycle_index.h"
 #include "proxy/s3/lifecycle_work.h"
@@ -170,20 +171,8 @@ struct action {
     const struct version_item *item;
     struct lifecycle_due       due;
     bool                       done;
+    struct version_deletion    deletion;   /* LIFECYCLE_REMOVE */
 };
-
-WAITS static int remove_version(struct visit *v, const struct version_item *item, struct arena *arena, struct error *err)
-{
-    struct object_deletion deletion = { .version = version_of(item->meta), .by_lifecycle = true };
-    struct object_deleted  deleted;
-    int rc = object_delete_version(v->os, v->container, item->name, &deletion, step_deadline(v), arena, &deleted, err);
-
-    if (rc == 0 && item->meta->delete_marker)
-        counter_inc(lifecycle_markers_expired);
-    else if (rc == 0)
-        counter_inc(lifecycle_noncurrent_expired);
-    return removal_code(rc);
-}
 
 /* As a client's DELETE would, but only if it still is what was judged. */
 WAITS static int expire_current(struct visit *v, const struct version_item *item, struct arena *arena, struct error *err)
@@ -213,7 +202,10 @@ WAITS static void expire_in_bulk(struct visit *v, struct action *actions, uint32
         action_of[found] = &actions[i];
         rows[found++] = (struct row_at) { .name = actions[i].item->name, .ballot = actions[i].item->ballot };
     }
-    object_delete_unchanged(v->os, v->container, rows, found, step_deadline(v));
+    if (v->container->config->versioning == VERSIONING_OFF)
+        object_delete_unchanged(v->os, v->container, rows, found, step_deadline(v));
+    else
+        object_expire_unchanged(v->os, v->container, rows, found, step_deadline(v));
     for (uint32_t i = 0; i < found; i++) {
         action_of[i]->done = rows[i].done;
         counter_add(lifecycle_expired, rows[i].done);
@@ -230,38 +222,63 @@ struct removals {
 };
 
 /* One that fails is passed over, so that it does not keep the rest of the bucket waiting for good. */
-WAITS static void remove_one(struct removals *r, struct action *action)
+static void note_removal(struct removals *r, struct action *action, int rc, const struct error *err)
 {
-    struct error err = { 0 };
-    struct arena arena;
-
-    arena_init(&arena, PAGE_ARENA_BYTES);
-    int rc = (action->due.what == LIFECYCLE_EXPIRE ? expire_current : remove_version)(r->v, action->item, &arena, &err);
-    arena_done(&arena);
     action->done = rc == 0;
     if (rc == -E_STALE || rc == -ECANCELED) {
         r->rc = rc;
     } else if (rc) {
         counter_inc(lifecycle_removals_failed);
         r->v->trouble = rc;
-        r->v->err = err;
+        r->v->err = *err;
         r->failed++;
     }
 }
 
-/* The versions of one name are removed by one task, in order. */
-WAITS static void remove_names(void *arg)
+static bool is_left_to_expire(const struct action *action)
+{
+    return !action->done && action->due.what == LIFECYCLE_EXPIRE;
+}
+
+WAITS static void expire_singly(void *arg)
 {
     struct removals *r = arg;
 
     while (r->next < r->end && r->rc == 0) {
-        uint32_t first = r->next++;
+        struct action *action = &r->actions[r->next++];
+        struct error   err = { 0 };
+        struct arena   arena;
 
-        while (r->next < r->end && slice_equal(r->actions[r->next].item->name, r->actions[first].item->name))
-            r->next++;
-        for (uint32_t i = first, end = r->next; i < end && r->rc == 0; i++)
-            if (!r->actions[i].done && r->actions[i].due.what != LIFECYCLE_MOVE)
-                remove_one(r, &r->actions[i]);
+        if (!is_left_to_expire(action))
+            continue;
+        arena_init(&arena, PAGE_ARENA_BYTES);
+        note_removal(r, action, expire_current(r->v, action->item, &arena, &err), &err);
+        arena_done(&arena);
+    }
+}
+
+/* Noncurrent versions and expired delete markers. */
+WAITS static void remove_versions(struct removals *r, uint32_t first, uint32_t width)
+{
+    struct version_deletion *list[STEP_ROWS];
+    struct version_deletions all = { .items = list, .by_lifecycle = true, .width = width, .step_ms = STEP_MS };
+    struct error             err = { 0 };
+
+    for (struct action *a = r->actions + first; a < r->actions + r->end; a++) {
+        if (a->due.what != LIFECYCLE_REMOVE)
+            continue;
+        a->deletion = (struct version_deletion) { .name = a->item->name, .version = version_of(a->item->meta), .listed = a->item };
+        list[all.count++] = &a->deletion;
+    }
+    r->rc = object_delete_versions(r->v->os, r->v->container, &all, &err);
+    for (struct action *a = r->actions + first; a < r->actions + r->end; a++) {
+        if (!a->deletion.ended)
+            continue;
+        if (a->deletion.rc == 0 && a->item->meta->delete_marker)
+            counter_inc(lifecycle_markers_expired);
+        else if (a->deletion.rc == 0)
+            counter_inc(lifecycle_noncurrent_expired);
+        note_removal(r, a, removal_code(a->deletion.rc), &err);
     }
 }
 
@@ -275,8 +292,10 @@ WAITS static int remove_all(struct visit *v, struct action *actions, uint32_t co
         r.end = count - first < STEP_ROWS ? count : first + STEP_ROWS;
         expire_in_bulk(v, actions + first, r.end - first);
         for (uint32_t i = first; i < r.end; i++)
-            left += !actions[i].done && actions[i].due.what != LIFECYCLE_MOVE;
-        env_parallel(v->env, "s3.lifecycle", left < width ? left : width, remove_names, &r);
+            left += is_left_to_expire(&actions[i]);
+        env_parallel(v->env, "s3.lifecycle", left < width ? left : width, expire_singly, &r);
+        if (r.rc == 0)
+            remove_versions(&r, first, width);
         for (uint32_t i = first; i < r.end; i++)
             r.succeeded += actions[i].done;
         if (r.succeeded)

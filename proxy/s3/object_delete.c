@@ -1,5 +1,6 @@
 /* proxy/s3/object_delete.c - DeleteObject and DeleteObjects. */
 #include "base/http/failure.h"
+#include "proxy/object/version_bulk.h"
 #include "proxy/s3/docs.h"
 #include "proxy/s3/object.h"
 #include "proxy/s3/replication.h"
@@ -39,32 +40,37 @@ WAITS static int condition_failed(struct s3_call *c, struct container *container
     return rc && rc != -ENOENT ? rc : s3_error(c, S3_PRECONDITION_FAILED);
 }
 
+static bool may_bypass(struct s3_call *c, const struct container *container, const struct target *t)
+{
+    struct s3_need may = need_of(c, t);
+
+    may.action = S3_DO_BYPASS_GOVERNANCE_RETENTION;
+    return s3_may(c, container, &may, NULL);
+}
+
+static int deletion_code(struct s3_call *c, int rc)
+{
+    if (rc == -EPERM)
+        return s3_errorf(c, S3_ACCESS_DENIED, "Access Denied because object protected by object lock.");
+    return rc == -ENOENT ? 0 : rc;
+}
+
 /* 0 also when there was nothing. *ret_deleted: what became of it. */
 WAITS static int delete_one(struct s3_call *c, struct container *container, const struct target *t, bool bypass,
                             struct object_deleted *ret_deleted)
 {
     struct object_deletion deletion = { .version = t->version, .condition = &t->condition };
-    struct s3_need         may = need_of(c, t);
     int                    rc;
 
     memset(ret_deleted, 0, sizeof *ret_deleted);
-    if (bypass) {
-        may.action = S3_DO_BYPASS_GOVERNANCE_RETENTION;
-        deletion.bypass_governance = s3_may(c, container, &may, NULL);
-    }
+    deletion.bypass_governance = bypass && may_bypass(c, container, t);
     /* Of DeleteObject, and not of a batch. */
     rc = c->key.size && !t->version.given ? s3_replica_read(c, container, S3_DO_REPLICATE_DELETE, &deletion.replica) : 0;
     if (rc == 0 && (!t->version.given || t->version.null_version))
         rc = s3_archive_current(c, container, t->key, &t->condition, true);
     if (rc == 0)
         rc = object_delete_version(c->os, container, t->key, &deletion, s3_deadline(c), c->arena, ret_deleted, &c->err);
-    if (rc == -ENOENT)
-        return 0;
-    if (rc == -E_CONDITION)
-        return condition_failed(c, container, t);
-    if (rc == -EPERM)
-        return s3_errorf(c, S3_ACCESS_DENIED, "Access Denied because object protected by object lock.");
-    return rc;
+    return rc == -E_CONDITION ? condition_failed(c, container, t) : deletion_code(c, rc);
 }
 
 /* --- DeleteObject. --- */
@@ -130,7 +136,8 @@ int s3_delete_object(struct s3_call *c)
 /* --- DeleteObjects. ---
  *
  * Keys are deleted by up to DELETES_AT_ONCE tasks, of which the request's own is one; each takes the next key that
- * nobody has. What became of a key is kept with it, and the answer is written in the order of the request. */
+ * nobody has. Versions without a condition are only authorized there, and then deleted together.
+ * What became of a key is kept with it, and the answer is written in the order of the request. */
 
 enum {
     DELETES_AT_ONCE = 16,                              /* A key's deletion mostly waits for other nodes. */
@@ -144,6 +151,7 @@ enum fate { FATE_OPEN, FATE_DELETED, FATE_FAILED };
 struct batch_item {
     struct target t;
     enum fate     fate;
+    struct version_deletion deletion;                  /* If it goes together with others. */
     bool          marker;                              /* A delete marker was made or deleted... */
     char          version[VERSION_TEXT_MAX + 1];       /* ...with this version; "": it has none. */
     int           code;                                /* FATE_FAILED: S3_*... */
@@ -158,6 +166,7 @@ struct batch {
     /* Of one round, which ends when the bucket has to be opened anew. */
     uint32_t           next;      /* The first that no task took. */
     int                rc;        /* Not 0: no more keys are begun. */
+    struct version_deletions versions;
 };
 
 static void read_target(const struct docs_delete_item *item, struct target *t)
@@ -193,7 +202,9 @@ WAITS static int read_batch(struct s3_call *c, struct batch *b)
     b->quiet = document.quiet;
     b->count = document.count;
     b->items = arena_array(&b->arena, struct batch_item, b->count);
-    if (!b->items)
+    b->versions = (struct version_deletions) { .items = arena_array(&b->arena, struct version_deletion *, b->count),
+                                               .width = DELETES_AT_ONCE, .step_ms = S3_TIMEOUT_MS };
+    if (!b->items || !b->versions.items)
         return -ENOMEM;
     for (uint32_t i = 0; i < b->count; i++)
         read_target(&document.items[i], &b->items[i].t);
@@ -220,7 +231,21 @@ static void item_deleted(const struct container *container, struct batch_item *i
         version_text(deleted->meta, item->version);
 }
 
-/* 0: its fate is known; else the round ends. */
+WAITS static int queue_version(struct s3_call *c, struct container *container, struct batch *b, struct batch_item *item)
+{
+    const struct target *t = &item->t;
+    int                  rc = t->version.null_version ? s3_archive_current(c, container, t->key, &t->condition, true) : 0;
+
+    if (rc)
+        return rc;
+    item->deletion.name = t->key;
+    item->deletion.version = t->version;
+    item->deletion.bypass_governance = b->bypass && may_bypass(c, container, t);
+    b->versions.items[b->versions.count++] = &item->deletion;
+    return 0;
+}
+
+/* 0: its fate is known, or it waits for the other versions; else the round ends. */
 WAITS static int batch_step(struct s3_call *c, struct container *container, struct batch *b, struct batch_item *item)
 {
     struct target        *t = &item->t;
@@ -234,13 +259,14 @@ WAITS static int batch_step(struct s3_call *c, struct container *container, stru
         rc = s3_error(c, S3_NO_SUCH_VERSION);
     else if (!s3_may(c, container, &need, NULL))
         rc = s3_error(c, S3_ACCESS_DENIED);
+    bool together = t->version.given && object_condition_empty(&t->condition) && container->config->versioning != VERSIONING_OFF;
     if (rc == 0)
-        rc = delete_one(c, container, t, b->bypass, &deleted);
+        rc = together ? queue_version(c, container, b, item) : delete_one(c, container, t, b->bypass, &deleted);
     if (rc == -E_STALE || rc == -ECANCELED)
         return rc;
     if (rc)
         item_failed(c, b, item, rc);
-    else
+    else if (!together)
         item_deleted(container, item, &deleted);
     return 0;
 }
@@ -285,6 +311,29 @@ WAITS static void batch_work(void *arg)
     arena_done(&step);
 }
 
+WAITS static int delete_queued(struct s3_call *c, struct container *container, struct batch *b)
+{
+    struct error last = { 0 };
+    int          rc = object_delete_versions(c->os, container, &b->versions, &last);
+
+    for (struct batch_item *item = b->items; item < b->items + b->count; item++) {
+        if (item->fate != FATE_OPEN || !item->deletion.ended)
+            continue;
+        struct s3_call call = *c;
+        call.err = last;
+        int code = deletion_code(&call, item->deletion.rc);
+        if (code) {
+            item_failed(&call, b, item, code);
+            continue;
+        }
+        item->fate = FATE_DELETED;
+        item->marker = item->deletion.marker;
+        if (item->marker)
+            slice_put((uint8_t *)item->version, item->t.version_text);
+    }
+    return rc;
+}
+
 /* Goes on with the keys whose fate is open. */
 WAITS static int batch_in_bucket(struct s3_call *c, struct container *container, struct batch *b)
 {
@@ -292,8 +341,9 @@ WAITS static int batch_in_bucket(struct s3_call *c, struct container *container,
 
     b->next = 0;
     b->rc = 0;
+    b->versions.count = 0;
     env_parallel(c->rq->env, "s3.delete", b->count < DELETES_AT_ONCE ? b->count : DELETES_AT_ONCE, batch_work, &worker);
-    return b->rc;
+    return b->rc ? b->rc : delete_queued(c, container, b);
 }
 
 static void item_element(struct text *xml, const struct batch *b, const struct batch_item *item)

@@ -11,6 +11,9 @@
 #include <string.h>
 
 #include "base/counter.h"
+#include "proxy/object/version.h"
+#include "proxy/object/version_bulk.h"
+#include "storage/row/row_bulk.h"
 #include "tools/sim/s3_common.h"
 
 COUNTER(sim_s3_versions, "Simulator: versions of objects written.");
@@ -321,6 +324,76 @@ static WAITS void do_delete(struct run *run, struct life *life, uint32_t client,
     s3_going_ends(&g);
 }
 
+/* Some recent versions and the null version of a name, as DeleteObjects deletes them. With 'listed' as lifecycle rules do. */
+static WAITS void do_delete_many(struct run *run, struct life *life, uint32_t client, uint32_t name, bool listed)
+{
+    struct versions         *v = versions_of(run);
+    struct version_deletion  item[RECENT + 1], *list[RECENT + 1];
+    struct version_deletions all = { .items = list, .width = 2, .step_ms = S3_STEP_MS };
+    struct version_page      page = { .count = 0 };
+    uint32_t                 op[RECENT + 1], key[RECENT + 1] = { name }, count = 0;
+    struct s3_going          g;
+    int                      rc = go(&g, run, life, name);
+
+    if (listed)
+        S3_AGAIN(&g, rc, object_list_versions(life->objects, g.container, &(struct version_range) { .prefix = g.name, .limit = 2 * RECENT },
+                                              g.deadline, &g.arena, &page, NULL));
+    if (rng_chance(run_rng(run), 1, 2))
+        item[count++] = (struct version_deletion) { .name = g.name, .version = { .given = true, .null_version = true } };
+    for (uint32_t i = v->count; i > 0 && v->count - i < RECENT; i--) {
+        const struct sim_version *version = &v->version[i - 1];
+        if (!listed || version->name == name) {
+            key[count] = version->key;
+            item[count++] = (struct version_deletion) { .name = slice_str(arena_printf(&g.arena, "key-%04u", version->name)),
+                                                        .version = version->ref };
+        }
+    }
+    for (uint32_t i = 0; rc == 0 && i < count; i++) {
+        op[i] = run_begin(run, client, key[i], HISTORY_WRITE, 0, 0);
+        for (uint32_t at = 0; at < page.count; at++)
+            if (slice_equal(page.items[at].name, item[i].name) && version_is(page.items[at].meta, &item[i].version))
+                item[i].listed = &page.items[at];
+    }
+    count = rc ? 0 : count;
+    for (int tries = 0; rc == 0 && tries < S3_TRIES; tries++) {
+        all.count = 0;
+        for (uint32_t i = 0; i < count; i++)
+            if (!item[i].ended)
+                list[all.count++] = &item[i];
+        if (object_delete_versions(life->objects, g.container, &all, NULL) != -E_STALE)
+            break;
+        rc = s3_reopen(&g);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        bool gone = item[i].ended && (item[i].rc == 0 || item[i].rc == -ENOENT);
+
+        run_end(run, op[i], gone ? HISTORY_OK : HISTORY_OPEN, 0, item[i].rc);
+        counter_add(sim_s3_versions_deleted, item[i].ended && item[i].rc == 0);
+    }
+    s3_going_ends(&g);
+}
+
+/* As a lifecycle rule expires the current version. While versioning is suspended, that writes the null version. */
+static WAITS void do_expire(struct run *run, struct life *life, uint32_t client, uint32_t name)
+{
+    struct object   object = { .meta = NULL };
+    struct s3_going g;
+    int             rc = go(&g, run, life, name);
+
+    S3_AGAIN(&g, rc, object_read(life->objects, g.container, g.name, ROW_META, g.deadline, &g.arena, &object, NULL));
+    if (rc == 0) {
+        struct row_at row = { .name = g.name, .ballot = object.ballot };
+        uint32_t      op = run_begin(run, client, name, HISTORY_WRITE, 0, 0);
+
+        object_expire_unchanged(life->objects, g.container, &row, 1, g.deadline);
+        if (g.container->config->versioning == VERSIONING_SUSPENDED)
+            run_end(run, op, row.done ? HISTORY_OK : HISTORY_OPEN, 0, 0);
+        else
+            run_end(run, op, HISTORY_NEVER, 0, 0);
+    }
+    s3_going_ends(&g);
+}
+
 static int set_mark(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, uint64_t *expires_s)
 {
     char *text = arena_printf(arena, "%llu", *(unsigned long long *)ctx);
@@ -470,7 +543,7 @@ WAITS void s3_versions_step(struct run *run, struct life *life, uint32_t client)
     uint32_t                  name = (uint32_t)rng_below(run_rng(run), run->scenario->keys);
     const struct sim_version *version = pick(run);
 
-    switch (rng_below(run_rng(run), 27)) {
+    switch (rng_below(run_rng(run), 31)) {
     case 0: case 1: case 2: case 3: case 4:
         do_put(run, life, client, name);
         break;
@@ -500,6 +573,12 @@ WAITS void s3_versions_step(struct run *run, struct life *life, uint32_t client)
     case 23: case 24:
         if (version)
             do_move(run, life, version->name, version);
+        break;
+    case 27: case 28:
+        do_delete_many(run, life, client, name, rng_chance(run_rng(run), 1, 2));
+        break;
+    case 29: case 30:
+        do_expire(run, life, client, name);
         break;
     case 17: case 18:
         (void)do_list(run, life, client, false);
