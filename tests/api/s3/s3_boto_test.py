@@ -23,7 +23,7 @@ import botocore.client
 import botocore.credentials
 import botocore.handlers
 
-from testkit.cloud import PASSWORD, PROGRAM, RANKS, Client, Cloud, Process, Report, check, free_base, md5, payload
+from testkit.cloud import PASSWORD, PROGRAM, RANKS, Client, Cloud, Process, Report, check, counter, free_base, md5, payload
 from testkit.keystone import demo_password
 from testkit.s3_client import client, clients, fails, new_bucket
 
@@ -486,6 +486,24 @@ def test_a_thousand_keys_at_once(cloud, s3, demo, anyone):
     check(len(answer['Deleted']) == 1000 and all(d['DeleteMarker'] for d in answer['Deleted']), answer)
     page = s3.list_object_versions(Bucket=bucket)
     check(len(page['DeleteMarkers']) + len(page['Versions']) == 1000 and page['IsTruncated'], len(page['DeleteMarkers']))
+
+
+def test_versions_of_one_key_at_once(cloud, s3, demo, anyone):
+    bucket = new_bucket(s3, ObjectLockEnabledForBucket=True)
+    until = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(minutes=5)
+    locked = s3.put_object(Bucket=bucket, Key='locked', Body=b'', ObjectLockMode='GOVERNANCE', ObjectLockRetainUntilDate=until)['VersionId']
+    made = [s3.put_object(Bucket=bucket, Key='k', Body=b'%d' % n)['VersionId'] for n in range(20)]
+    marker = s3.delete_object(Bucket=bucket, Key='k')['VersionId']
+    objects = [{'Key': 'k', 'VersionId': v} for v in [marker, *reversed(made), made[3], 'f' * 32, 'null']]
+    objects.append({'Key': 'locked', 'VersionId': locked})
+    restored = counter(cloud, 'version_restored')
+    answer = s3.delete_objects(Bucket=bucket, Delete={'Objects': objects})
+    check(counter(cloud, 'version_restored') == restored, 'no version came back on the way')
+    check(answer['Deleted'] == [{**objects[0], 'DeleteMarker': True, 'DeleteMarkerVersionId': marker}, *objects[1:-1]], answer)
+    check([(e['Key'], e['Code']) for e in answer['Errors']] == [('locked', 'AccessDenied')], answer)
+    check('object lock' in answer['Errors'][0]['Message'], answer)
+    check('Errors' not in s3.delete_objects(Bucket=bucket, Delete={'Objects': objects[-1:]}, BypassGovernanceRetention=True))
+    s3.delete_bucket(Bucket=bucket)
 
 
 def test_each_key_of_many_has_its_own_answer(cloud, s3, demo, anyone):
