@@ -2,7 +2,7 @@
 """Goal: what the cluster may do does not depend on who is up.
 
 Method: all three machines lose power, and one stays off. The others have then never heard it. They use each feature
-that not every release has."""
+that not every release has. tests/long/cluster/machine_away_services_test.py has the features that take longer."""
 import json
 
 from testkit import cinder, recovery, s3_client, webhook
@@ -17,15 +17,6 @@ SHARD_ROWS = 100
 LARGE = ['large%d' % i for i in range(8)]
 MIB = 1 << 20
 report = Report()
-
-
-def restart_without(rack, away):
-    for machine in rack.machines:
-        machine.kill()
-    starts = [(machine, machine.launch()) for machine in rack.others(away)]
-    for machine, start in starts:
-        machine.await_ready(start)
-        check({node['id'] for node in machine.status()['nodes'] if not node.get('version')} == {away.node})
 
 
 def objects(a, b, api):
@@ -104,8 +95,7 @@ def main():
         for machine in a, b:
             with open(machine.dir + '/conf', 'a') as conf:
                 conf.write('\n[webhook hook]\nurl = http://127.0.0.1:9/\n')
-        until('the version is stored', lambda: a.status()['version'] == '0.6')
-        restart_without(rack, away)
+        rack.restart_without(away)
         a.public_address = a.address   # The clients of testkit connect there.
         api = cinder.Api(a)
         objects(a, b, api)

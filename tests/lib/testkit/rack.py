@@ -236,14 +236,14 @@ class Rack:
         self.in_service()
 
     def form(self):
-        token, starts = None, []
+        token, starts, with_drives = None, [], sum(bool(machine.drives) for machine in self.machines)
         for machine, settings in zip(self.machines, self.settings):
             options = self.options(machine)
             if token:
                 machine.command('cluster', 'join', token, *options)
                 sign = 'has all changes, and a vote' if 'control' in self.roles_of(machine) else ''
             else:
-                done = machine.command('cluster', 'init', '--machines', len(self.machines), '--policies', self.policies,
+                done = machine.command('cluster', 'init', '--machines', with_drives, '--policies', self.policies,
                                        *options, *self.init, *plain_http(machine.process.program, self.init))
                 self.made = json.loads(done.stdout)
                 token, sign = self.made['token'], 'event=cloud.waiting for=machines'
@@ -264,6 +264,18 @@ class Rack:
 
     def others(self, *machines):
         return [m for m in self.machines if m not in machines]
+
+    def restart_without(self, away):
+        """All machines lose power, and 'away' stays off. The others have then never heard it."""
+        until('the version is stored', lambda: self.machines[0].status()['version'] == '0.6')
+        for machine in filter(RackMachine.running, self.machines):
+            machine.kill()
+        starts = [(machine, machine.launch()) for machine in self.others(away)]
+        for machine, start in starts:
+            machine.await_ready(start)
+        for machine in self.others(away):
+            until('only one node is unheard', lambda: [node['id'] for node in machine.status()['nodes']
+                                                       if not node.get('version')] == [away.node], 30)
 
     def keep_logs(self):
         os.makedirs(self.logs, exist_ok=True)
