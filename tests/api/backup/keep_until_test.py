@@ -9,7 +9,7 @@ from testkit.cloud import Report, check, payload, until, until_seen
 from testkit.fake_s3 import DAY_S, FakeS3
 from testkit.faulty_site import SIZE, Clock, faulty_site
 from testkit.kept_backups import admin_api, clean_up_project, kms_of, new_volume, restored, seconds_of, switch_backups
-from testkit.recovery import answer, command, points, stored
+from testkit.recovery import answer, command, points, reaches, stored
 
 report, clock = Report(), Clock()
 s3 = FakeS3(clock.now)
@@ -146,4 +146,22 @@ with faulty_site(clock, s3) as site:
         site.run('protect', 'now')
         until_seen('what is left', lambda: (had & backed_up(), points(site.nova, 'all_tenants=1')),
                    lambda left: not any(left))
+    with report.test('a point that was marked for deletion while the clock was ahead becomes available again'):
+        volume = new_volume(site.nova, 'marked')
+        site.fill(volume, SIZE, seed=3)
+        site.run('protect', 'start', 'far', '--project', 'admin')
+        site.run('protect', 'stop', '--project', 'admin')
+        marked, = points(site.nova, 'source_id=' + volume['id'])
+        path, backup = '/recovery-points/' + marked['id'], '/backups/' + marked['disks'][0]['id']
+        site.pass_time(40 * DAY_S)
+        # A restore that waits for the target keeps the backup from going at once.
+        s3.refuse = lambda method, key, query: method == 'GET' and 'volume-backups/' in key and (503, 'SlowDown')
+        site.api.ok(202, 'POST', backup + '/restore', {'restore': {}})
+        site.nova.ok(202, 'DELETE', path)
+        reaches(site.nova, path, 'deleting')
+        site.pass_time(-40 * DAY_S)
+        reaches(site.nova, path, 'available', seconds=30)
+        s3.refuse = None
+        site.api.until(backup, 'available', looks=3000)
+        check(restored(site, site.nova, marked) == payload(3, SIZE))
 report.exit()
