@@ -1,13 +1,9 @@
 #!/usr/bin/env tests/python
 """Commands pass on every value of a repeated option. A stand-in for the node's socket records their calls."""
-import http.server
-import json
-import socketserver
 import subprocess
-import tempfile
-import threading
 
 from testkit.cloud import PROGRAM, Report, check
+from testkit.stand_in_node import stand_in_node
 
 CASES = (
     ('protect start far --detach --project a --project b', 'project', ['a', 'b']),
@@ -21,23 +17,12 @@ CASES = (
 report, requests = Report(), []
 
 
-class Node(http.server.BaseHTTPRequestHandler):
-    def do_POST(self):
-        requests.append(json.loads(self.rfile.read(int(self.headers.get('Content-Length', 0))) or '{}'))
-        body = b'{"accounts": ["AUTH_x"]}'
-        self.send_response(200)
-        self.send_header('Content-Length', len(body))
-        self.end_headers()
-        self.wfile.write(body)
-
-    do_GET = do_POST
-
-    def log_message(self, *_):
-        pass
+def record(request):
+    requests.append(request)
+    return {'accounts': ['AUTH_x']}
 
 
-with tempfile.TemporaryDirectory() as data, socketserver.UnixStreamServer(data + '/operator.sock', Node) as node:
-    threading.Thread(target=node.serve_forever, daemon=True).start()
+with stand_in_node(record) as data:
     for line, member, values in CASES:
         with report.test(line):
             requests.clear()

@@ -5,7 +5,7 @@ import http.server
 import json
 import os
 import shutil
-import socketserver
+import signal
 import subprocess
 import threading
 
@@ -14,6 +14,7 @@ from testkit.cloud import PROGRAM, Cloud, Report, check, until
 from testkit.keystone import keystone
 from testkit.lab import command, on
 from testkit.nbd_client import Disk
+from testkit.stand_in_node import stand_in_node
 
 MIB = 1 << 20
 HIGHEST = 1 << 50
@@ -110,18 +111,33 @@ def test_backup_list_with_access_to_recovery_points_only(cloud):
     check(json.loads(subprocess.check_output([PROGRAM, 'backup', 'list', '--json'], env=env)) == [])
 
 
-def test_ok_to_stop_beside_a_node_before_0_5(cloud):
-    class Node(http.server.BaseHTTPRequestHandler):
+def test_ok_to_stop_beside_a_node_before_0_5(_):
+    with stand_in_node(lambda _: {'node': 1, 'causes': [], 'nodes': [{'id': 2, 'version': release}]}) as data:
+        for release, status, words in ('0.5.0', 0, 'yes'), ('0.4.0', 1, 'node 2 runs release 0.4 or earlier'):
+            check(words in command('cluster', 'ok-to-stop', '--data', data, status=status))
+
+
+def test_a_closed_pipe_ends_a_command_quietly(_):
+    class Proxy(http.server.BaseHTTPRequestHandler):
+        """A real proxy needs libguestfs for a download. One body answers the login and every other request."""
+
         def do_GET(self):
             self.rfile.read(int(self.headers.get('Content-Length', 0)))
-            body = json.dumps({'node': 1, 'causes': [], 'nodes': [{'id': 2, 'version': release}]}).encode()
-            self.wfile.write(b'HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s' % (len(body), body))
+            catalog = [{'type': 'compute', 'endpoints': [{'interface': 'public', 'url': url}]}]
+            body = json.dumps({'token': {'catalog': catalog}, 'filesystems': [{'name': '/dev/sda'}]}).encode()
+            self.wfile.write(b'HTTP/1.1 200 OK\r\nX-Subject-Token: t\r\nContent-Length: %d\r\n\r\n' % len(body) + body)
+        do_POST = do_GET
 
-    with socketserver.UnixStreamServer(cloud.dir + '/operator.sock', Node) as node:
-        threading.Thread(target=node.serve_forever, daemon=True).start()
-        for release, status, words in ('0.5.0', 0, 'yes'), ('0.4.0', 1, 'node 2 runs release 0.4 or earlier'):
-            check(words in command('cluster', 'ok-to-stop', '--data', cloud.dir, status=status))
-        node.shutdown()
+    reader, writer = os.pipe()
+    os.close(reader)
+    with http.server.HTTPServer(('127.0.0.1', 0), Proxy) as proxy, open(writer, 'wb') as pipe:
+        url = f'http://127.0.0.1:{proxy.server_port}'
+        threading.Thread(target=proxy.serve_forever, args=(0.05,), daemon=True).start()
+        for words in ['files', 'point'], ['download', 'point', '/file', '--output', '-']:
+            done = subprocess.run([PROGRAM, 'backup', *words], stdout=pipe, stderr=subprocess.PIPE, timeout=60,
+                                  env={'OS_AUTH_URL': url, 'OS_TOKEN': 't', 'OS_PROJECT_ID': 'p'})
+            check((done.returncode, done.stderr) == (-signal.SIGPIPE, b''), words)
+        proxy.shutdown()
 
 
 def test_inspect_a_drive_without_disks(cloud):
@@ -143,6 +159,7 @@ with Cloud('--no-compute') as dev:
     for test in (test_rates, test_step, test_durations, test_words, test_usage_error_of_health_is_no_verdict,
                  test_what_a_newcomer_types, test_inspect_takes_both_names, test_inspect_a_drive_without_disks,
                  test_backup_list_with_access_to_recovery_points_only, test_ok_to_stop_beside_a_node_before_0_5,
+                 test_a_closed_pipe_ends_a_command_quietly,
                  test_inspect_a_drive_that_lost_its_disks):
         with report.test('commands: ' + test.__name__.removeprefix('test_').replace('_', ' ')):
             test(dev)
