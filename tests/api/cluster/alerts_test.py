@@ -1,17 +1,14 @@
 #!/usr/bin/env tests/python
 """Alerts by mail and webhook from three machines, also when the sender and then the control store fail."""
 import json
-import shutil
 import ssl
-import tempfile
 from pathlib import Path
 
 from testkit.cloud import TOP, Report, check, make_ca, make_cert, until
-from testkit.lab import on
-from testkit.members import Machine, start, wait
+from testkit.lab import Lab, on
+from testkit.members import start, wait
 from testkit.receivers import PASSWORD, calls, mail_server, mailed, mails, told, unknown, webhook_server
 
-ROLES = '--roles', 'control storage proxy'
 report = Report()
 
 
@@ -92,24 +89,13 @@ def test_faults(a, b, c):
 
 
 def main():
-    top = tempfile.mkdtemp(prefix='ringstack-test-')
-    a, b, c = machines = [Machine(top, name) for name in 'abc']
-    try:
-        token = a.init('--machines', '3', *ROLES)
-        started = [start(a)]
-        until('the first one serves', lambda: 'for=machines' in a.log())
-        for machine in b, c:
-            machine.join(token, *ROLES)
-            started.append(start(machine))
-            until('it has no vote', lambda: 'has all changes, and a vote' in machine.log(), 40)
-        for one in started:
-            wait(one)
-        test_settings(top, a)
+    with Lab() as lab:
+        a, b, c = machines = [lab.machine(name, None, None) for name in 'abc']
+        lab.form(machines, roles='control storage proxy')
+        test_settings(lab.top, a)
         test_faults(a, b, c)
-    finally:
         for machine in machines:
             machine.process.stop()
-        shutil.rmtree(top)
     report.exit()
 
 

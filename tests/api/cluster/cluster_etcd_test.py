@@ -6,10 +6,10 @@ import os
 import shutil
 import signal
 import subprocess
-import tempfile
 
 from testkit.cloud import RANKS, Client, Report, check, md5, payload, until
-from testkit.members import Machine, run, start, wait
+from testkit.lab import Lab
+from testkit.members import run, start, wait
 from testkit.projects import PASSWORDS, make_project
 
 
@@ -33,21 +33,12 @@ def main():
     if not os.path.exists('/usr/bin/etcd') or not shutil.which('etcdctl'):
         report.skip('cluster_etcd', 'etcd is not installed (packages etcd-server, etcd-client)')
         report.exit()
-    top = tempfile.mkdtemp(prefix='ringstack-test-')
-    a, b, c, d = machines = [Machine(top, name) for name in 'abcd']
-    d.drives = []
-    try:
+    with Lab() as lab:
+        top = lab.top
+        a, b, c, d = machines = [lab.machine(name, None, None) for name in 'abc'] + [lab.machine('d')]
         with report.test('cluster_etcd__three_machines_have_the_control_role', essential=True):
-            token = a.init('--machines', '3')
-            started = [start(a)]
-            until('the first one serves', lambda: 'event=cloud.waiting for=machines' in a.log(), 90)
-            for m in (b, c):
-                m.join(token, '--roles', 'control storage proxy')
-                started.append(start(m))
-                until(m.name + ' is a member', lambda: 'has all changes, and a vote' in m.log(), 90)
-            for s in started:
-                wait(s)
-            PASSWORDS.append(a.password())
+            lab.form([a, b, c], roles='control storage proxy')
+            PASSWORDS.append(lab.password)
         with report.test('cluster_etcd__any_one_may_go'):
             check(Client(b.base).login(password=PASSWORDS[0]).call('PUT', '/c')[0] == 201, 'container')
             gone = member(a)
@@ -101,14 +92,6 @@ def main():
             status, _, body = Client(b.base).login(password=PASSWORDS[0]).call('GET', '/c/x')
             check(status == 200 and md5(body) == md5(data), 'GET: %d' % status)
             make_project(c, 'four')
-    finally:
-        for m in machines:   # Not politely: the last ones would wait for a majority.
-            if m.process.process and m.process.process.poll() is None:
-                m.process.kill()
-        if os.environ.get('KEEP'):
-            print('# kept: ' + top)
-        else:
-            shutil.rmtree(top, ignore_errors=True)
     report.exit()
 
 

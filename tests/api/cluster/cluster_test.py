@@ -6,16 +6,10 @@ import http.client
 import json
 import os
 import stat
-import subprocess
 
 from testkit.admin_socket import Operator
-from testkit.cloud import PROGRAM, Cloud, Nodes, Report, check, until_seen
-
-
-def command(*args, status=0):
-    done = subprocess.run([PROGRAM, 'cluster'] + list(args), capture_output=True, text=True, timeout=120)
-    check(done.returncode == status, 'cluster %s: exit status %d: %s' % (' '.join(args), done.returncode, done.stderr))
-    return done.stdout if status == 0 else done.stderr
+from testkit.cloud import Cloud, Nodes, Report, check, until_seen
+from testkit.members import run as command
 
 
 def see(data):

@@ -5,12 +5,12 @@ A node without the control role creates projects without a pause while each cont
 gateway and the leader of etcd both die under a write. A write that ran twice would get 409, an unknown one 503."""
 import json
 import os
-import tempfile
 import threading
 import urllib.request
 
 from testkit.cloud import Client, Report, check, until
-from testkit.members import Machine, start, wait
+from testkit.lab import Lab
+from testkit.members import start, wait
 
 
 class Creator(threading.Thread):
@@ -42,20 +42,6 @@ class Creator(threading.Thread):
         check(not self.failures, self.failures)
 
 
-def form(controls, proxy):
-    token = controls[0].init('--machines', '3')
-    started = [start(controls[0])]
-    until('the first one serves', lambda: 'event=cloud.waiting for=machines' in controls[0].log(), 90)
-    for machine in controls[1:]:
-        machine.join(token, '--roles', 'control storage proxy')
-        started.append(start(machine))
-        until(machine.name + ' is a member', lambda: 'has all changes, and a vote' in machine.log(), 90)
-    for one in started:
-        wait(one)
-    proxy.join(token, '--roles', 'proxy')
-    wait(start(proxy))
-
-
 def kill_each(controls, creator):
     creator.start()
     for machine in controls:
@@ -76,17 +62,12 @@ def main():
     if not os.path.exists('/usr/bin/etcd'):
         report.skip('lost_answer', 'etcd is not installed (package etcd-server)')
         report.exit()
-    with tempfile.TemporaryDirectory(prefix='ringstack-test-') as top:
-        *controls, proxy = machines = [Machine(top, name) for name in 'abcd']
-        proxy.drives = []
-        try:
-            with report.test('lost_answer__each_control_machine_dies_under_a_write'):
-                form(controls, proxy)
-                kill_each(controls, Creator(proxy, controls[0].password()))
-        finally:
-            for machine in machines:
-                if machine.process.process and machine.process.process.poll() is None:
-                    machine.process.kill()
+    with Lab() as lab, report.test('lost_answer__each_control_machine_dies_under_a_write'):
+        controls, proxy = [lab.machine(name, None, None) for name in 'abc'], lab.machine('d')
+        lab.form(controls, roles='control storage proxy')
+        proxy.join(lab.token, '--roles', 'proxy')
+        wait(start(proxy))
+        kill_each(controls, Creator(proxy, lab.password))
     report.exit()
 
 

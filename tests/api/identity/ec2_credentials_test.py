@@ -12,23 +12,18 @@ import stat
 import subprocess
 
 from testkit import stock
-from testkit.cloud import PASSWORD, Cloud, Report, check
+from testkit.cloud import Cloud, Report, check
 
 # Debian's packages are seen only by Debian's interpreter.
 PYTHON = '/usr/bin/python3'
 report = Report()
 
 
-def read_env(path):
-    out = subprocess.run(['sh', '-c', '. "$1"; env -0', 'sh', path], stdout=subprocess.PIPE, check=True, env={}).stdout
-    return dict(e.split('=', 1) for e in out.decode().split('\0') if '=' in e)
-
-
 class OpenStack:
     """`openstack` with the credentials of an openrc."""
 
     def __init__(self, openrc):
-        self.env = dict(os.environ, **read_env(openrc))
+        self.env = dict(os.environ, **stock.read_env(openrc))
         self.env['LC_ALL'] = 'C.UTF-8'
 
     def run(self, *args, want=0):
@@ -162,7 +157,7 @@ def test_s3_env(cloud, admin):
     path = os.path.join(cloud.data, 's3.env')
     with report.test('s3.env: a key of the admin, for its owner only, the same after a restart'):
         check(stat.S_IMODE(os.stat(path).st_mode) == 0o600, oct(os.stat(path).st_mode))
-        before = read_env(path)
+        before = stock.read_env(path)
         check(before['AWS_ENDPOINT_URL'] == 'http://127.0.0.1:%d' % (cloud.base + 1), before)
         check(before['AWS_DEFAULT_REGION'] == 'RegionOne', before)
         listed = admin.json('ec2', 'credentials', 'list')
@@ -171,7 +166,7 @@ def test_s3_env(cloud, admin):
         os.unlink(path)
         cloud.process.kill()
         cloud.process.start()
-        check(read_env(path) == before, 'another file after the restart')
+        check(stock.read_env(path) == before, 'another file after the restart')
         check(len(admin.json('ec2', 'credentials', 'list')) == 1, 'another key after the restart')
     with report.test('s3.env: a key that was deleted does not come back'):
         admin.run('ec2', 'credentials', 'delete', before['AWS_ACCESS_KEY_ID'])

@@ -14,16 +14,11 @@ from testkit.keystone import dynamic_credentials
 report = Report()
 
 
-def read_env(path):
-    out = subprocess.run(['sh', '-c', '. "$1"; env -0', 'sh', path], stdout=subprocess.PIPE, check=True, env={}).stdout
-    return dict(e.split('=', 1) for e in out.decode().split('\0') if '=' in e)
-
-
 class OpenStack:
     """`openstack` with the credentials of an openrc, or others."""
 
     def __init__(self, openrc, **changes):
-        self.env = dict(os.environ, **read_env(openrc))
+        self.env = dict(os.environ, **stock.read_env(openrc))
         self.env['LC_ALL'] = 'C.UTF-8'
         for name, value in changes.items():
             if value is None:

@@ -7,6 +7,7 @@ import os
 import uuid
 
 from testkit import stock
+from testkit.cases import run_named
 from testkit.cloud import Cloud, Report, check, payload
 from testkit.glance import DATA, MIB, PATCH, Api, await_status
 from testkit.keystone import demo_password
@@ -357,13 +358,9 @@ def test_restart(admin, demo):
 
 
 def main():
-    tests = {n[5:]: f for n, f in globals().items() if n.startswith('test_')}
-    only = os.environ.get('ONLY', '').split() or list(tests)
     with Cloud() as cloud:
         admin, demo = Api(cloud), Api(cloud, 'demo', demo_password(cloud))
-        for name in only:
-            with report.test(name):
-                tests[name](admin, demo)
+        run_named(report, globals(), admin, demo)
     report.exit()
 
 

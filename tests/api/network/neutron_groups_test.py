@@ -1,7 +1,7 @@
 #!/usr/bin/env tests/python
 """Security groups and their rules, address groups and scopes, and policies that let other projects use things."""
-import os
 
+from testkit.cases import run_named
 from testkit.cloud import Cloud, Report, check
 from testkit.keystone import demo_password
 from testkit.neutron import ResourceApi as Api
@@ -179,13 +179,9 @@ def test_many_rules(admin, demo):
 
 
 def main():
-    tests = {n[5:]: f for n, f in globals().items() if n.startswith('test_')}
-    only = os.environ.get('ONLY', '').split() or list(tests)
     with Cloud() as cloud:
         admin, demo = Api(cloud), Api(cloud, 'demo', password=demo_password(cloud))
-        for name in only:
-            with report.test(name):
-                tests[name](admin, demo)
+        run_named(report, globals(), admin, demo)
     report.exit()
 
 

@@ -5,6 +5,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from testkit import stock
+from testkit.cases import run_named
 from testkit.cloud import PASSWORD, Cloud, Report, check
 from testkit.keystone import demo_password
 from testkit.neutron import RouterApi as Api
@@ -282,13 +283,9 @@ def test_stock_client(admin, demo):
 
 
 def main():
-    tests = {n[5:]: f for n, f in globals().items() if n.startswith('test_')}
-    only = os.environ.get('ONLY', '').split() or list(tests)
     with Cloud() as cloud:
         admin, demo = Api(cloud), Api(cloud, 'demo', password=demo_password(cloud))
-        for name in only:
-            with report.test(name):
-                tests[name](admin, demo)
+        run_named(report, globals(), admin, demo)
     report.exit()
 
 

@@ -7,6 +7,7 @@ import os
 import random
 
 from testkit import stock
+from testkit.cases import run_named
 from testkit.cloud import PASSWORD, Cloud, Report, check
 from testkit.keystone import demo_password
 from testkit.neutron import Api
@@ -380,13 +381,9 @@ def test_client(admin, demo):
 
 
 def main():
-    tests = {n[5:]: f for n, f in globals().items() if n.startswith('test_')}
-    only = os.environ.get('ONLY', '').split() or list(tests)
     with Cloud() as cloud:
         admin, demo = Api(cloud), Api(cloud, 'demo', password=demo_password(cloud))
-        for name in only:
-            with report.test(name):
-                tests[name](admin, demo)
+        run_named(report, globals(), admin, demo)
     report.exit()
 
 

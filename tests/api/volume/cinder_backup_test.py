@@ -8,8 +8,10 @@ import urllib.parse
 
 from testkit import s3_client, stock
 from testkit.backup_reader import Backup
+from testkit.cases import run_named
 from testkit.cinder import Api, fault
 from testkit.cloud import Client, Cloud, Report, check, payload, until
+from testkit.keystone import demo_password
 from testkit.nbd_client import Disk
 from testkit.personas import Keystone
 
@@ -252,18 +254,7 @@ def test_crash(cloud, admin, demo):
 
 def test_clients(cloud, admin, demo):
     """The stock clients."""
-    env = dict(os.environ)
-    with open(os.path.join(cloud.data, 'openrc-demo')) as f:
-        for line in f:
-            if line.startswith('export '):
-                name, value = line[7:].split('=', 1)
-                env[name] = value.strip().strip('"\'')
-
-    def run(*command):
-        p = stock.run(command, env, text=True)
-        check(p.returncode == 0, '%s: %s%s' % (' '.join(command), p.stdout, p.stderr))
-        return p.stdout
-
+    run = stock.as_demo(cloud, os.environ)
     v = demo.volume(name='cli')
     made = json.loads(run('openstack', 'volume', 'backup', 'create', '--name', 'saved', '-f', 'json', 'cli'))
     b = demo.until('/backups/' + made['id'], 'available')
@@ -311,15 +302,10 @@ def test_reader(cloud, admin, demo):
 
 
 def main():
-    only = os.environ.get('ONLY', '').split()
     with Cloud() as cloud:
-        with open(os.path.join(cloud.data, 'openrc-demo')) as f:
-            password = next(line.split('=', 1)[1].strip().strip('"\'') for line in f if 'OS_PASSWORD' in line)
-        admin, demo = Api(cloud), Api(cloud, 'demo', password)
-        for test in (test_chain, test_requests, test_another_cluster, test_in_use, test_crash, test_clients, test_reader):
-            if not only or test.__name__[5:] in only:
-                with report.test(test.__name__[5:]):
-                    test(cloud, admin, demo)
+        admin, demo = Api(cloud), Api(cloud, 'demo', demo_password(cloud))
+        tests = (test_chain, test_requests, test_another_cluster, test_in_use, test_crash, test_clients, test_reader)
+        run_named(report, tests, cloud, admin, demo)
     report.exit()
 
 

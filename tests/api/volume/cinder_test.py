@@ -8,6 +8,7 @@ import time
 from testkit import stock
 from testkit.cinder import Api, fault
 from testkit.cloud import Cloud, Report, check
+from testkit.keystone import demo_password
 
 report = Report()
 LATEST = 'latest'
@@ -351,18 +352,7 @@ def test_crash(cloud, admin, demo):
 
 def test_clients(cloud, admin, demo):
     """python3-openstackclient and python3-cinderclient."""
-    env = {'PATH': '/usr/bin:/bin', 'HOME': cloud.dir, 'PYTHONWARNINGS': 'ignore'}
-    with open(os.path.join(cloud.data, 'openrc-demo')) as f:
-        for line in f:
-            if line.startswith('export '):
-                name, _, value = line[7:].strip().partition('=')
-                env[name] = value.strip('"\'')
-
-    def run(*command):
-        p = stock.run(command, env, text=True)
-        check(p.returncode == 0, '%s: %s%s' % (' '.join(command), p.stdout, p.stderr))
-        return p.stdout
-
+    run = stock.as_demo(cloud, {'PATH': '/usr/bin:/bin', 'HOME': cloud.dir, 'PYTHONWARNINGS': 'ignore'})
     show = lambda *command: json.loads(run('openstack', 'volume', *command, '-f', 'json'))
     run('cinder', 'create', '1', '--name', 'cli', '--metadata', 'a=b', '--poll')   # `openstack volume create` needs an image service.
     check([v['Name'] for v in show('list')] == ['cli'])
@@ -380,9 +370,7 @@ ONLY = os.environ.get('ONLY', '').split()   # Names of tests, for who works on o
 
 def main():
     with Cloud() as cloud:
-        with open(os.path.join(cloud.data, 'openrc-demo')) as f:
-            password = next(line.split('=', 1)[1].strip().strip('"\'') for line in f if 'OS_PASSWORD' in line)
-        admin, demo = Api(cloud), Api(cloud, 'demo', password)
+        admin, demo = Api(cloud), Api(cloud, 'demo', demo_password(cloud))
         for test in (test_versions, test_volumes, test_lists, test_actions, test_metadata, test_snapshots, test_types, test_qos, test_quotas,
                      test_services, test_data, test_crash, test_clients):
             name = test.__name__[5:]

@@ -3,8 +3,10 @@
 import os
 
 from testkit import stock
+from testkit.cases import run_named
 from testkit.cinder import Api, fault
 from testkit.cloud import Cloud, Report, check, payload
+from testkit.keystone import demo_password
 from testkit.nbd_client import Disk
 
 report = Report()
@@ -251,18 +253,7 @@ def test_messages(cloud, admin, demo):
 
 def test_clients(cloud, admin, demo):
     """The stock clients."""
-    env = dict(os.environ)
-    with open(os.path.join(cloud.data, 'openrc-demo')) as f:
-        for line in f:
-            if line.startswith('export '):
-                name, value = line[7:].split('=', 1)
-                env[name] = value.strip().strip('"\'')
-
-    def run(*command):
-        p = stock.run(command, env, text=True)
-        check(p.returncode == 0, '%s: %s%s' % (' '.join(command), p.stdout, p.stderr))
-        return p.stdout
-
+    run = stock.as_demo(cloud, os.environ)
     v = demo.volume(name='cli')
     run('cinder', '--os-volume-api-version', '3.44', 'attachment-create', 'cli', SERVER)
     check(SERVER in run('openstack', '--os-volume-api-version', '3.44', 'volume', 'attachment', 'list'))
@@ -276,15 +267,10 @@ def test_clients(cloud, admin, demo):
 
 
 def main():
-    only = os.environ.get('ONLY', '').split()
     with Cloud() as cloud:
-        with open(os.path.join(cloud.data, 'openrc-demo')) as f:
-            password = next(line.split('=', 1)[1].strip().strip('"\'') for line in f if 'OS_PASSWORD' in line)
-        admin, demo = Api(cloud), Api(cloud, 'demo', password)
-        for test in (test_attachments, test_multiattach, test_actions, test_transfers, test_groups, test_limits, test_messages, test_clients):
-            if not only or test.__name__[5:] in only:
-                with report.test(test.__name__[5:]):
-                    test(cloud, admin, demo)
+        admin, demo = Api(cloud), Api(cloud, 'demo', demo_password(cloud))
+        tests = (test_attachments, test_multiattach, test_actions, test_transfers, test_groups, test_limits, test_messages, test_clients)
+        run_named(report, tests, cloud, admin, demo)
     report.exit()
 
 

@@ -1,10 +1,9 @@
 """A client of the server service, which also reaches the services that servers need."""
 import json
-import os
 import urllib.error
 import urllib.request
 
-from testkit.keystone import Session, host_of
+from testkit.keystone import Session, demo_password, host_of
 
 
 class Api(Session):
@@ -40,5 +39,4 @@ def image(api, name='disk', size=1 << 20, **fields):
 
 
 def demo_of(cloud):
-    with open(os.path.join(cloud.data, 'openrc-demo')) as f:
-        return Api(cloud, 'demo', [line.split('=', 1)[1].strip().strip("'") for line in f if 'OS_PASSWORD=' in line][0])
+    return Api(cloud, 'demo', demo_password(cloud))

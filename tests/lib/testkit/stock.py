@@ -10,6 +10,8 @@ import sys
 import tempfile
 import traceback
 
+from testkit.cloud import check
+
 TIMEOUT_S = 120
 SHELLS = {'openstack': 'openstackclient.shell', 'cinder': 'cinderclient.shell', 'swift': 'swiftclient.shell'}
 # What the shells import only once they run.
@@ -83,3 +85,20 @@ def run(command, env, text=False, cwd='.', timeout=TIMEOUT_S):
 
 def openstack(args, env, **options):
     return run(['openstack', *args], env, **options)
+
+
+def read_env(path):
+    """The variables that a shell has after it has read this file."""
+    out = subprocess.run(['sh', '-c', '. "$1"; env -0', 'sh', path], stdout=subprocess.PIPE, check=True, env={}).stdout
+    return dict(e.split('=', 1) for e in out.decode().split('\0') if '=' in e)
+
+
+def as_demo(cloud, env):
+    """A function that runs a command with 'env' and demo's credentials, demands success, and gives the output."""
+    env = env | read_env(cloud.data + '/openrc-demo')
+
+    def run_checked(*command):
+        done = run(command, env, text=True)
+        check(done.returncode == 0, done)
+        return done.stdout
+    return run_checked
