@@ -100,16 +100,6 @@ WAITS static int on_read(void *ctx, const struct rpc_request *request, struct rp
     return rc;
 }
 
-WAITS static int on_trim(void *ctx, const struct rpc_request *request, struct rpc_message *reply, struct error *err)
-{
-    const Rs__DiskLogTrim *q = (const Rs__DiskLogTrim *)request->message->head;
-    struct disk_log       *log = NULL;
-    int                    rc = find(ctx, q->device, &q->disk, &log, err);
-
-    (void)reply;
-    return rc ? rc : disk_log_trim(log, q->disk.data, q->epoch, q->seq);
-}
-
 WAITS static int on_drop(void *ctx, const struct rpc_request *request, struct rpc_message *reply, struct error *err)
 {
     const Rs__DiskLogDrop *q = (const Rs__DiskLogDrop *)request->message->head;
@@ -127,6 +117,5 @@ void disk_log_service_register(struct rpc *rpc, struct storage_service *service)
     rpc_register(rpc, METHOD_DISK_LOG_APPEND, "disk-log-append", &rs__disk_log_append__descriptor, NULL, on_append, service);
     rpc_register(rpc, METHOD_DISK_LOG_READ, "disk-log-read", &rs__disk_log_read__descriptor,
                  &rs__disk_log_batches__descriptor, on_read, service);
-    rpc_register(rpc, METHOD_DISK_LOG_TRIM, "disk-log-trim", &rs__disk_log_trim__descriptor, NULL, on_trim, service);
     rpc_register(rpc, METHOD_DISK_LOG_DROP, "disk-log-drop", &rs__disk_log_drop__descriptor, NULL, on_drop, service);
 }

@@ -418,15 +418,6 @@ void node_fill(const struct node_view *v, uint32_t first, uint32_t count, uint64
     fill_hole(done, count, places);
 }
 
-bool node_peek(const uint8_t *at, uint64_t *ret_number, bool *ret_leaf)
-{
-    if (memcmp(at, node_magic, 4) != 0)
-        return false;
-    *ret_leaf = get_u16le(at + 4) >> 15;
-    *ret_number = get_u64le(at + 8);
-    return true;
-}
-
 uint32_t node_sum(struct slice node)
 {
     return (uint32_t)XXH3_64bits(node.data, node.size);

@@ -128,7 +128,6 @@ uint32_t node_encode(uint8_t *out, uint64_t number, bool leaf, const uint64_t *p
 int      node_decode(struct slice in, uint64_t number, bool leaf, struct node_view *ret_view);   /* -E_CORRUPT. */
 /* Spots [first, first + count), where 'places' says PLACE_UNKNOWN. */
 void     node_fill(const struct node_view *view, uint32_t first, uint32_t count, uint64_t *places, uint32_t *sums);
-bool     node_peek(const uint8_t *at, uint64_t *ret_number, bool *ret_leaf);   /* Does one seem to begin there? 16 bytes. */
 uint32_t node_sum(struct slice node);
 
 /* --- A checkpoint: the nodes below its roots (one for each NODE_SPOTS leaves), and the pages of its table of segments. --- */

@@ -754,15 +754,14 @@ CASE(disk_log__is_served)
     Rs__DiskLogOpen         open = RS__DISK_LOG_OPEN__INIT;
     Rs__DiskLogAppend       add = RS__DISK_LOG_APPEND__INIT;
     Rs__DiskLogRead         read = RS__DISK_LOG_READ__INIT;
-    Rs__DiskLogTrim         trim = RS__DISK_LOG_TRIM__INIT;
     Rs__DiskLogDrop         drop = RS__DISK_LOG_DROP__INIT;
 
     reopen(w);
     assert_int_equal(storage_service_new(rpc, &w->hlc, &service), 0);
     assert_int_equal(storage_service_add(service, w->device), 0);
-    open.device = add.device = read.device = trim.device = drop.device = 3;
-    open.disk = add.disk = read.disk = trim.disk = drop.disk = name;
-    open.epoch = add.epoch = read.epoch = trim.epoch = drop.epoch = 4;
+    open.device = add.device = read.device = drop.device = 3;
+    open.disk = add.disk = read.disk = drop.disk = name;
+    open.epoch = add.epoch = read.epoch = drop.epoch = 4;
     assert_int_equal(call(w, rpc, METHOD_DISK_LOG_OPEN, &open.base, NULL), 0);
     for (uint32_t i = 0; i < 100; i++) {
         memset(buf->data, (int)i, 5000);
@@ -783,8 +782,7 @@ CASE(disk_log__is_served)
         assert_int_equal(last_reply->payload_bytes, 90 * 5000);
         assert_int_equal(last_reply->parts[0].buf->data[last_reply->parts[0].offset + 5000], 11);
     }
-    trim.seq = 99;
-    assert_int_equal(call(w, rpc, METHOD_DISK_LOG_TRIM, &trim.base, NULL), 0);
+    assert_int_equal(disk_log_trim(w->log, disk, 4, 99), 0);
     open.epoch = 3;
     assert_int_equal(call(w, rpc, METHOD_DISK_LOG_OPEN, &open.base, NULL), -E_FENCED);
     assert_int_equal(((const Rs__DiskLogState *)last_reply->head)->epoch, 4);
