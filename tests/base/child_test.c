@@ -6,6 +6,7 @@
 
 #include "base/child.h"
 #include "base/env_kernel.h"
+#include "tests/lib/cases.h"
 #include "tests/lib/test.h"
 
 static struct env *env;
@@ -53,14 +54,8 @@ static void checks(struct env *of, void *arg)
     assert_int_equal(end.status, 7);
 }
 
-static void child__is_confined(void **state)
-{
-    (void)state;
-    assert_int_equal(kernel_main(NULL, checks, NULL), 0);
-}
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(child__is_confined) };
+    const struct CMUnitTest tests[] = { TEST_CASE("child__is_confined", .on_kernel = checks) };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

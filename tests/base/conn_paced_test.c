@@ -8,6 +8,7 @@
 #include "base/buf.h"
 #include "base/conn_private.h"
 #include "base/env_kernel.h"
+#include "tests/lib/cases.h"
 #include "tests/lib/test.h"
 
 enum { PIECE_BYTES = 512, READS = 20, PAUSE_MS = 50, TIMEOUT_MS = 400 };
@@ -46,12 +47,6 @@ WAITS static void write_to_slow_reader(struct env *env, void *arg)
     assert_int_equal(reader.reads, READS);
     conn_free(conn);
     close(fd[1]);
-}
-
-static void conn__a_patient_write_times_out_only_when_the_peer_stops(void **state)
-{
-    (void)state;
-    assert_int_equal(kernel_main(&(struct kernel_options){0}, write_to_slow_reader, NULL), 0);
 }
 
 static const struct env_ops *real_ops;
@@ -115,7 +110,8 @@ static void conn__a_stalled_peer_gets_no_extra_time_without_memory(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(conn__a_patient_write_times_out_only_when_the_peer_stops),
+        TEST_CASE("conn__a_patient_write_times_out_only_when_the_peer_stops",
+                  .on_kernel = write_to_slow_reader),
         cmocka_unit_test(conn__a_stalled_peer_gets_no_extra_time_without_memory)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -230,13 +230,6 @@ static void use_echo(struct pair *p, struct conn *conn)
     assert_int_equal(n, 0);
 }
 
-static void conn__echoes(void **state)
-{
-    struct pair p = { .serve = serve_echo, .use = use_echo };
-    (void)state;
-    run_pair(&p);
-}
-
 static void conn__echoes_with_tls(void **state)
 {
     struct pair p = { .serve = serve_echo, .use = use_echo, .tls = true, .name = "node.test" };
@@ -316,13 +309,6 @@ static void serve_starts_tls(struct pair *p, struct conn *conn)
     tls_free(tls);
 }
 
-static void tls__plain_text_is_refused(void **state)
-{
-    struct pair p = { .serve = serve_starts_tls, .use = use_plain_text };
-    (void)state;
-    run_pair(&p);
-}
-
 static void serve_silent_tls(struct pair *p, struct conn *conn)
 {
     struct tls_options options = { .cert_file = cert_file, .key_file = key_file };
@@ -338,13 +324,6 @@ static void use_silence(struct pair *p, struct conn *conn)
     size_t  n = 1;
     assert_int_equal(conn_read(conn, &byte, 1, soon(p->env), &n), 0);
     assert_int_equal(n, 0);
-}
-
-static void tls__silent_client_times_out(void **state)
-{
-    struct pair p = { .serve = serve_silent_tls, .use = use_silence };
-    (void)state;
-    run_pair(&p);
 }
 
 static void tls__bad_files_are_errors(void **state)
@@ -590,13 +569,6 @@ static void use_cancel(struct pair *p, struct conn *conn)
     task_group_close(&group);
 }
 
-static void conn__cancellation_ends_reads(void **state)
-{
-    struct pair p = { .serve = serve_discard, .use = use_cancel };
-    (void)state;
-    run_pair(&p);
-}
-
 /* --- Listening and connecting --- */
 
 static void accept_task(void *arg)
@@ -785,23 +757,30 @@ static void listener__waits_out_of_descriptors(void **state)
     assert_int_equal(p.done, 1);
 }
 
+static void run_case(void **state)
+{
+    run_pair(*state);
+}
+
+#define PAIR_CASE(name, ...) { #name, run_case, NULL, NULL, &(struct pair) { __VA_ARGS__ } }
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(conn__echoes),
+        PAIR_CASE(conn__echoes, .serve = serve_echo, .use = use_echo),
         cmocka_unit_test(conn__echoes_with_tls),
         cmocka_unit_test(tls__wrong_name_is_refused),
         cmocka_unit_test(tls__client_without_certificate_is_refused),
         cmocka_unit_test(tls__the_name_chooses_the_certificate),
-        cmocka_unit_test(tls__plain_text_is_refused),
-        cmocka_unit_test(tls__silent_client_times_out),
+        PAIR_CASE(tls__plain_text_is_refused, .serve = serve_starts_tls, .use = use_plain_text),
+        PAIR_CASE(tls__silent_client_times_out, .serve = serve_silent_tls, .use = use_silence),
         cmocka_unit_test(tls__bad_files_are_errors),
         cmocka_unit_test(conn__slow_reader_gets_everything),
         cmocka_unit_test(conn__reads_and_writes_at_once),
         cmocka_unit_test(conn__deadlines_hold),
         cmocka_unit_test(conn__peer_closed_is_seen),
         cmocka_unit_test(conn__shutdown_ends_waits),
-        cmocka_unit_test(conn__cancellation_ends_reads),
+        PAIR_CASE(conn__cancellation_ends_reads, .serve = serve_discard, .use = use_cancel),
         cmocka_unit_test(listener__errors_and_closing),
         cmocka_unit_test(listener__v6_and_names),
         cmocka_unit_test(listener__unix_sockets_are_their_owners),

@@ -118,8 +118,9 @@ static int call(struct pair *p, int from, uint32_t to, uint16_t method, size_t s
     return rc;
 }
 
-static void run(void (*fn)(struct env *env, void *arg))
+static void run(void **state)
 {
+    void (*fn)(struct env *env, void *arg) = *state;
     struct pair p = { .ran = 0 };
 
     log_set_level(LOG_ERROR);
@@ -147,12 +148,6 @@ static void sizes_task(struct env *env, void *arg)
     finish(p);
 }
 
-static void call__any_payload_size_comes_back(void **state)
-{
-    (void)state;
-    run(sizes_task);
-}
-
 static void one_way_task(struct env *env, void *arg)
 {
     struct pair *p = arg;
@@ -166,12 +161,6 @@ static void one_way_task(struct env *env, void *arg)
     wait_connected(p, 0, 1);
     assert_int_equal(call(p, 0, 2, METHOD_ECHO, 100, 10000), 0);   /* Over the connection that the other made. */
     finish(p);
-}
-
-static void call__node_without_address_calls_and_is_called(void **state)
-{
-    (void)state;
-    run(one_way_task);
 }
 
 struct lone_call {
@@ -214,12 +203,6 @@ static void lost_task(struct env *env, void *arg)
     finish(p);
 }
 
-static void call__lost_peer_is_noticed_and_found_again(void **state)
-{
-    (void)state;
-    run(lost_task);
-}
-
 static void foreign_task(struct env *env, void *arg)
 {
     struct pair *p = arg;
@@ -232,12 +215,6 @@ static void foreign_task(struct env *env, void *arg)
     assert_false(rpc_tcp_connected(p->side[0].tcp, 2));
     assert_false(rpc_tcp_connected(p->side[1].tcp, 1));
     finish(p);
-}
-
-static void hello__other_cluster_is_refused(void **state)
-{
-    (void)state;
-    run(foreign_task);
 }
 
 struct many {
@@ -275,12 +252,6 @@ static void many_task(struct env *env, void *arg)
     finish(p);
 }
 
-static void call__many_at_once_share_a_connection(void **state)
-{
-    (void)state;
-    run(many_task);
-}
-
 static void garbage_task(struct env *env, void *arg)
 {
     struct pair *p = arg;
@@ -302,21 +273,17 @@ static void garbage_task(struct env *env, void *arg)
     finish(p);
 }
 
-static void hello__garbage_ends_the_connection(void **state)
-{
-    (void)state;
-    run(garbage_task);
-}
+#define CASE(name, task) { #name, run, NULL, NULL, (void *)(task) }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(call__any_payload_size_comes_back),
-        cmocka_unit_test(call__node_without_address_calls_and_is_called),
-        cmocka_unit_test(call__lost_peer_is_noticed_and_found_again),
-        cmocka_unit_test(call__many_at_once_share_a_connection),
-        cmocka_unit_test(hello__other_cluster_is_refused),
-        cmocka_unit_test(hello__garbage_ends_the_connection),
+        CASE(call__any_payload_size_comes_back, sizes_task),
+        CASE(call__node_without_address_calls_and_is_called, one_way_task),
+        CASE(call__lost_peer_is_noticed_and_found_again, lost_task),
+        CASE(call__many_at_once_share_a_connection, many_task),
+        CASE(hello__other_cluster_is_refused, foreign_task),
+        CASE(hello__garbage_ends_the_connection, garbage_task),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -68,16 +68,11 @@ WAITS static void read_copy(struct env *env, void *arg)
     keyset_done(&copy);
 }
 
-static void copy__takes_the_newer_ring_beside_it(void **state)
-{
-    (void)state;
-    assert_int_equal(kernel_main(NULL, read_copy, NULL), 0);
-}
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {KERNEL_CASE(records__an_unfinished_backup_and_a_pending_restore),
-                                       cmocka_unit_test(copy__takes_the_newer_ring_beside_it)};
+    const struct CMUnitTest tests[] = {
+        KERNEL_CASE(records__an_unfinished_backup_and_a_pending_restore),
+        TEST_CASE("copy__takes_the_newer_ring_beside_it", .on_kernel = read_copy)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

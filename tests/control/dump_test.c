@@ -8,6 +8,7 @@
 #include "control/dump.h"
 #include "tests/lib/etcd.h"
 #include "tests/lib/test.h"
+#include "tests/lib/tree.h"
 
 enum { PAIRS = 1500, FILL_PAIRS = 60, VALUE_BYTES = 600 };   /* 1.8 MB: several pages. */
 
@@ -61,7 +62,6 @@ static void run_task(struct env *env, void *arg)
 {
     struct run    *run = arg;
     struct fixture f = { .env = env };
-    char           command[96];
 
     snprintf(f.dir, sizeof f.dir, "/tmp/dump_test.XXXXXX");
     assert_non_null(mkdtemp(f.dir));
@@ -77,8 +77,7 @@ static void run_task(struct env *env, void *arg)
     test_etcd_kill_all(&f.etcd);
     free(f.file.bytes);
     arena_done(&f.arena);
-    snprintf(command, sizeof command, "rm -rf %s", f.dir);
-    assert_int_equal(system(command), 0);
+    test_remove_tree(f.dir);
 }
 
 static void run_in_loop(void **state)

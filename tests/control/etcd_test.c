@@ -14,6 +14,7 @@
 #include "control/store.h"
 #include "tests/lib/etcd.h"
 #include "tests/lib/test.h"
+#include "tests/lib/tree.h"
 
 struct fixture {
     struct env      *env;
@@ -54,7 +55,6 @@ static void run_task(struct env *env, void *arg)
     void         (*test)(struct fixture *f);
     struct fixture f = { .env = env, .etcd = { .tls = true, .members = 3 } };
     struct error   err;
-    char           command[128];
 
     memcpy(&test, arg, sizeof test);
     snprintf(f.etcd.dir, sizeof f.etcd.dir, "/tmp/etcd_test.XXXXXX");
@@ -67,8 +67,7 @@ static void run_task(struct env *env, void *arg)
     control_close(f.control);
     test_etcd_kill_all(&f.etcd);
     arena_done(&f.arena);
-    snprintf(command, sizeof command, "rm -rf %s", f.etcd.dir);
-    assert_int_equal(system(command), 0);
+    test_remove_tree(f.etcd.dir);
 }
 
 static void run_in_loop(void **state)

@@ -10,6 +10,7 @@
 #include "control/lock.h"
 #include "proto/identity.pb-c.h"
 #include "tests/lib/test.h"
+#include "tests/lib/tree.h"
 
 /* A thing: an IdentityProject, whose 'enabled' says what it wants and 'description' what was done. */
 enum { THING, OTHER, TRUST, KINDS };
@@ -52,7 +53,6 @@ static void run_task(struct env *env, void *arg)
 {
     struct fixture f = { .env = env };
     struct error   err = { 0 };
-    char           command[128];
 
     snprintf(f.dir, sizeof f.dir, "/tmp/mirror_test.XXXXXX");
     assert_non_null(mkdtemp(f.dir));
@@ -63,8 +63,7 @@ static void run_task(struct env *env, void *arg)
     close_mirror(&f);
     control_close(f.control);
     arena_done(&f.arena);
-    snprintf(command, sizeof command, "rm -rf %s", f.dir);
-    assert_int_equal(system(command), 0);
+    test_remove_tree(f.dir);
 }
 
 static void run_in_loop(void **state)

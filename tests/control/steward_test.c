@@ -7,6 +7,7 @@
 #include "control/steward.h"
 #include "ring/builder.h"
 #include "tests/lib/test.h"
+#include "tests/lib/tree.h"
 
 struct fixture {
     bool            all_judge;
@@ -317,7 +318,7 @@ static void run_task(struct env *env, void *arg)
 {
     void         (*fn)(struct fixture *f) = *(void (**)(struct fixture *))arg;
     struct fixture f = { .env = env };
-    char           dir[] = "/tmp/steward_test.XXXXXX", command[64];
+    char           dir[] = "/tmp/steward_test.XXXXXX";
 
     assert_non_null(mkdtemp(dir));
     assert_int_equal(control_open_embedded(env, dir, NULL, &f.control, NULL), 0);
@@ -326,36 +327,29 @@ static void run_task(struct env *env, void *arg)
     steward_stop(f.steward);
     builder_free(f.builder);
     control_close(f.control);
-    snprintf(command, sizeof command, "rm -rf %s", dir);
-    assert_int_equal(system(command), 0);
+    test_remove_tree(dir);
 }
 
-static void run(void (*fn)(struct fixture *f))
+static void run(void **state)
 {
+    void (*fn)(struct fixture *f) = *state;
     struct kernel_options options = { .cpu_threads = 1, .io_threads = 2, .node_id = 1 };
 
     assert_int_equal(kernel_main(&options, run_task, &fn), 0);
 }
 
-static void steward__moves_until_the_ring_is_as_wanted(void **state) { (void)state; run(follows); }
-static void steward__takes_back_what_cannot_be_done(void **state) { (void)state; run(undoes); }
-static void steward__begins_nothing_while_paused(void **state) { (void)state; run(pauses); }
-
-static void steward__hears_all_where_all_judge(void **state) { (void)state; run(asks_all); }
-static void steward__rebuilds_a_device_that_is_out_and_takes_it_back(void **state) { (void)state; run(rebuilds); }
-static void steward__changes_weights_step_by_step(void **state) { (void)state; run(steps); }
-static void steward__follows_a_drive_to_another_machine(void **state) { (void)state; run(relocates); }
+#define CASE(name, test) { #name, run, NULL, NULL, (void *)(test) }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(steward__moves_until_the_ring_is_as_wanted),
-        cmocka_unit_test(steward__takes_back_what_cannot_be_done),
-        cmocka_unit_test(steward__begins_nothing_while_paused),
-        cmocka_unit_test(steward__hears_all_where_all_judge),
-        cmocka_unit_test(steward__rebuilds_a_device_that_is_out_and_takes_it_back),
-        cmocka_unit_test(steward__changes_weights_step_by_step),
-        cmocka_unit_test(steward__follows_a_drive_to_another_machine),
+        CASE(steward__moves_until_the_ring_is_as_wanted, follows),
+        CASE(steward__takes_back_what_cannot_be_done, undoes),
+        CASE(steward__begins_nothing_while_paused, pauses),
+        CASE(steward__hears_all_where_all_judge, asks_all),
+        CASE(steward__rebuilds_a_device_that_is_out_and_takes_it_back, rebuilds),
+        CASE(steward__changes_weights_step_by_step, steps),
+        CASE(steward__follows_a_drive_to_another_machine, relocates),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

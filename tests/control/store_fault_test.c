@@ -8,6 +8,7 @@
 #include "control/internal.h"
 #include "storage/device/kv.h"
 #include "tests/lib/test.h"
+#include "tests/lib/tree.h"
 
 struct fixture {
     struct env        *env;
@@ -48,7 +49,6 @@ struct run {
 static void run_task(struct env *env, void *arg)
 {
     struct fixture f = { .env = env };
-    char           command[128];
 
     snprintf(f.dir, sizeof f.dir, "/tmp/control_fault.XXXXXX");
     assert_non_null(mkdtemp(f.dir));
@@ -57,8 +57,7 @@ static void run_task(struct env *env, void *arg)
     ((struct run *)arg)->fn(&f);
     control_close(f.control);
     arena_done(&f.arena);
-    snprintf(command, sizeof command, "rm -rf %s", f.dir);
-    assert_int_equal(system(command), 0);
+    test_remove_tree(f.dir);
 }
 
 static void run_in_loop(void **state)

@@ -8,6 +8,7 @@
 
 #include "base/json.h"
 #include "identity/token.h"
+#include "tests/lib/arena_case.h"
 #include "tests/lib/test.h"
 
 /* Claims: {"iss": "https://idp.example/x", "aud": ["a", "b"], "sub": "ann", "exp": 4000000000} */
@@ -52,22 +53,6 @@ static const char key_set[] =
     "tSZMQ6tq5WjaSxd6X3BQWFOKBE6+AAiEAu3sfDn50/jCLMbU9JmTcEAJ2wlgV8ES2NuhPG9FoOSc=\"], \"kty\": \"EC\", \"crv\": \"P-256\""
     ", \"x\": \"Bx5o6QZ00H4hLSun4QgPfIuzI9Deg6GEearErfK7AeU\", \"y\": \"AINqKDfYokXHR5QJDNIeUkPhkqc3Yk0EOB-1cPJV4rQ\"}]}";
 static const char rsa_thumbprint[] = "cc09c5c6ae968c27778ae29e3523052c3f670d80";
-
-static struct arena arena;
-
-static int setup(void **state)
-{
-    (void)state;
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    (void)state;
-    arena_done(&arena);
-    return 0;
-}
 
 static int verify(const char *token, const char *set, const char *thumbprint)
 {
@@ -182,12 +167,12 @@ static void token__nests_within_a_limit(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(signature__by_a_published_key, setup, teardown),
-        cmocka_unit_test_setup_teardown(signature__of_something_else, setup, teardown),
-        cmocka_unit_test_setup_teardown(signature__by_one_of_few_keys, setup, teardown),
-        cmocka_unit_test_setup_teardown(thumbprint__chooses_the_certificate, setup, teardown),
-        cmocka_unit_test_setup_teardown(token__is_three_parts_of_json, setup, teardown),
-        cmocka_unit_test_setup_teardown(token__nests_within_a_limit, setup, teardown),
+        ARENA_CASE(signature__by_a_published_key, ARENA_LIMIT_DEFAULT),
+        ARENA_CASE(signature__of_something_else, ARENA_LIMIT_DEFAULT),
+        ARENA_CASE(signature__by_one_of_few_keys, ARENA_LIMIT_DEFAULT),
+        ARENA_CASE(thumbprint__chooses_the_certificate, ARENA_LIMIT_DEFAULT),
+        ARENA_CASE(token__is_three_parts_of_json, ARENA_LIMIT_DEFAULT),
+        ARENA_CASE(token__nests_within_a_limit, ARENA_LIMIT_DEFAULT),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

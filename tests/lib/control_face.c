@@ -8,6 +8,7 @@
 #include "base/rpc.h"
 #include "tests/lib/etcd.h"
 #include "tests/lib/test.h"
+#include "tests/lib/tree.h"
 
 enum { CLUSTER = 7, ARENA_BYTES = 256 * 1024 * 1024 };
 
@@ -19,7 +20,6 @@ static void run_task(struct env *env, void *arg)
     struct rpc *rpc = rpc_new(env, CLUSTER);
     struct control *served = NULL;
     struct error err;
-    char command[128];
 
     assert_non_null(mkdtemp(etcd.dir));
     if (run->kind == CONTROL_FACE_ETCD) {
@@ -44,8 +44,7 @@ static void run_task(struct env *env, void *arg)
     while (env->group.count > 1) /* The RPC's tasks end before it is freed. */
         task_yield();
     rpc_free(rpc);
-    snprintf(command, sizeof command, "rm -rf %s", etcd.dir);
-    assert_int_equal(system(command), 0); // NOLINT(cert-env33-c)
+    test_remove_tree(etcd.dir);
 }
 
 void control_face_run(void **state)

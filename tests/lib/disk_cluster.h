@@ -16,6 +16,14 @@ struct disk_cluster {
     int64_t              soon;       /* A deadline of a minute. */
 };
 
+static inline struct disk_id id_of(uint8_t n)
+{
+    struct disk_id id;
+
+    memset(id.bytes, n, sizeof id.bytes);
+    return id;
+}
+
 /* Runs the test as a task on 6 devices. */
 void disk_cluster_run(void (*test)(struct disk_cluster *f));
 

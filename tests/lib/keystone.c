@@ -7,6 +7,7 @@
 
 #include "base/env_kernel.h"
 #include "tests/lib/test.h"
+#include "tests/lib/tree.h"
 
 static void handle(void *ctx, struct http_request *rq)
 {
@@ -157,7 +158,6 @@ void ks_close(struct ks *f)
 static void run_task(struct env *env, void *arg)
 {
     struct ks f = { .env = env };
-    char           command[128];
 
     snprintf(f.dir, sizeof f.dir, "/tmp/identity_test.XXXXXX");
     assert_non_null(mkdtemp(f.dir));
@@ -167,8 +167,7 @@ static void run_task(struct env *env, void *arg)
     ((struct ks_test *)arg)->fn(&f);
     ks_close(&f);
     arena_done(&f.arena);
-    snprintf(command, sizeof command, "rm -rf %s", f.dir);
-    assert_int_equal(system(command), 0);
+    test_remove_tree(f.dir);
 }
 
 void ks_run(void **state)

@@ -258,6 +258,16 @@ static inline void run(struct fixture *f, void (*test)(struct fixture *f))
     log_set_sink(NULL, NULL);
 }
 
+static inline void run_case(void **state)
+{
+    struct fixture *f = *state;
+
+    run(f, f->test);
+}
+
+/* An entry of cmocka's table. The other arguments are members of the fixture. */
+#define SERVER_CASE(name, ...) { #name, run_case, NULL, NULL, &(struct fixture) { __VA_ARGS__ } }
+
 static inline void open_client(struct fixture *f, struct client *c)
 {
     client_open(c, f->env, http_server_port(f->server), f->client_tls);

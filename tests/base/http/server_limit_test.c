@@ -20,13 +20,6 @@ static void test_slow_head(struct fixture *f)
     client_close(&c);
 }
 
-static void server__slow_head_is_408(void **state)
-{
-    struct fixture f = { .limits.header_timeout_ms = 20 };
-    (void)state;
-    run(&f, test_slow_head);
-}
-
 static void test_idle(struct fixture *f)
 {
     struct client c;
@@ -65,13 +58,6 @@ static void test_slow_body(struct fixture *f)
     client_close(&c);
 }
 
-static void server__slow_body_times_out(void **state)
-{
-    struct fixture f = { .limits.body_timeout_ms = 20 };
-    (void)state;
-    run(&f, test_slow_body);
-}
-
 static void test_slow_reader(struct fixture *f)
 {
     struct client c;
@@ -82,13 +68,6 @@ static void test_slow_reader(struct fixture *f)
         task_sleep(NS_PER_MS);   /* The server's own time-out is what is waited for. */
     assert_int_equal(f->write_rc, -ETIMEDOUT);
     client_close(&c);
-}
-
-static void server__slow_reader_times_out(void **state)
-{
-    struct fixture f = { .limits.send_timeout_ms = 20 };
-    (void)state;
-    run(&f, test_slow_reader);
 }
 
 /* What a stalled client finds afterwards is what a slow client must read before the server can see all of its progress. */
@@ -104,13 +83,6 @@ static void test_unsent_bytes(struct fixture *f)
     client_read_to_end(&c);
     assert_in_range(c.size, 1, 3 * HTTP_SEND_PIECE_BYTES);
     client_close(&c);
-}
-
-static void server__stays_close_to_a_slow_reader(void **state)
-{
-    struct fixture f = { .limits.send_timeout_ms = 200 };
-    (void)state;
-    run(&f, test_unsent_bytes);
 }
 
 enum { STEADY_TIMEOUT_MS = 1000, STEADY_READ_BYTES = 32 * 1024, STEADY_PAUSE_MS = 30 };
@@ -136,13 +108,6 @@ static void test_steady_reader(struct fixture *f)
     client_close(&c);
 }
 
-static void server__a_steady_reader_has_a_timeout_for_each_piece(void **state)
-{
-    struct fixture f = { .limits.send_timeout_ms = STEADY_TIMEOUT_MS };
-    (void)state;
-    run(&f, test_steady_reader);
-}
-
 static void discard(struct client *c, size_t bytes)
 {
     for (size_t size; bytes > 0; bytes -= size) {
@@ -164,13 +129,6 @@ static void test_slowed_reader(struct fixture *f)
     client_close(&c);
 }
 
-static void server__a_reader_has_time_for_what_it_has_buffered(void **state)
-{
-    struct fixture f = { .limits.send_timeout_ms = STEADY_TIMEOUT_MS };
-    (void)state;
-    run(&f, test_slowed_reader);
-}
-
 static void test_one_chunk(struct fixture *f)
 {
     static const char line[] = "300000\r\n", tail[] = "\r\n0\r\n\r\n";
@@ -184,13 +142,6 @@ static void test_one_chunk(struct fixture *f)
     assert_one_write(c.text + c.taken + strlen(line));
     assert_string_equal(c.text + c.taken + strlen(line) + ONE_WRITE_BYTES, tail);
     client_close(&c);
-}
-
-static void server__many_parts_are_one_chunk(void **state)
-{
-    struct fixture f = { 0 };
-    (void)state;
-    run(&f, test_one_chunk);
 }
 
 /* --- Overload and stopping. --- */
@@ -213,13 +164,6 @@ static void test_overload(struct fixture *f)
     assert_int_equal(client_answer(&b, false, NULL, NULL), 200);
     client_close(&a);
     client_close(&b);
-}
-
-static void limit__requests_being_handled(void **state)
-{
-    struct fixture f = { .limits.requests_max = 1 };
-    (void)state;
-    run(&f, test_overload);
 }
 
 #define GET_AS(tenant, path) "GET " path " HTTP/1.1\r\n" HOST "X-Tenant: " tenant "\r\n\r\n"
@@ -258,13 +202,6 @@ static void test_turns(struct fixture *f)
     client_close(&other);
 }
 
-static void server__turns_are_for_work(void **state)
-{
-    struct fixture f = { .limits.turns = 1 };
-    (void)state;
-    run(&f, test_turns);
-}
-
 static void test_connections_max(struct fixture *f)
 {
     struct client a, b, c;
@@ -289,13 +226,6 @@ static void test_connections_max(struct fixture *f)
     assert_int_equal(client_answer(&c, false, NULL, NULL), 200);
     client_close(&c);
     client_close(&a);
-}
-
-static void limit__connections(void **state)
-{
-    struct fixture f = { .limits.connections_max = 2 };
-    (void)state;
-    run(&f, test_connections_max);
 }
 
 static void stop_task(void *arg)
@@ -329,13 +259,6 @@ static void test_graceful_stop(struct fixture *f)
     client_close(&busy);
 }
 
-static void server__stops_gracefully(void **state)
-{
-    struct fixture f = { 0 };
-    (void)state;
-    run(&f, test_graceful_stop);
-}
-
 static void test_drain(struct fixture *f)
 {
     struct client kept, fresh;
@@ -359,13 +282,6 @@ static void test_drain(struct fixture *f)
     client_close(&fresh);
 }
 
-static void server__drain_answers_who_could_not_know(void **state)
-{
-    struct fixture f = { 0 };
-    (void)state;
-    run(&f, test_drain);
-}
-
 static void test_stop_deadline(struct fixture *f)
 {
     struct client c;
@@ -377,13 +293,6 @@ static void test_stop_deadline(struct fixture *f)
     assert_int_equal(http_server_connections(f->server), 0);
     client_read_to_end(&c);
     client_close(&c);
-}
-
-static void server__stop_cancels_at_its_deadline(void **state)
-{
-    struct fixture f = { 0 };
-    (void)state;
-    run(&f, test_stop_deadline);
 }
 
 #define GET_FOR(project, path) "GET " path " HTTP/1.1\r\n" HOST "X-Project: " project "\r\n\r\n"
@@ -410,12 +319,6 @@ static void test_connection_shares(struct fixture *f)
         client_close(&crowd[i]);
 }
 
-static void limit__the_project_with_the_most_connections_gives_way(void **state)
-{
-    (void)state;
-    run(&(struct fixture) { .limits.connections_max = CROWD }, test_connection_shares);
-}
-
 static void test_request_shares(struct fixture *f)
 {
     struct client crowd[CROWD], *last = &crowd[CROWD - 1];
@@ -432,12 +335,6 @@ static void test_request_shares(struct fixture *f)
     event_set(&f->release);
     for (int i = 0; i < CROWD; i++)
         client_close(&crowd[i]);
-}
-
-static void limit__a_project_leaves_requests_to_others(void **state)
-{
-    (void)state;
-    run(&(struct fixture) { .limits.requests_max = CROWD }, test_request_shares);
 }
 
 static void test_whole_limit(struct fixture *f)
@@ -460,32 +357,26 @@ static void test_whole_limit(struct fixture *f)
         client_close(&crowd[i]);
 }
 
-static void limit__a_tenant_gets_the_whole_limit_and_another_is_still_served(void **state)
-{
-    (void)state;
-    run(&(struct fixture) { .limits.requests_max = CROWD }, test_whole_limit);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(limit__the_project_with_the_most_connections_gives_way),
-        cmocka_unit_test(limit__a_project_leaves_requests_to_others),
-        cmocka_unit_test(limit__a_tenant_gets_the_whole_limit_and_another_is_still_served),
-        cmocka_unit_test(server__slow_head_is_408),
+        SERVER_CASE(limit__the_project_with_the_most_connections_gives_way, .test = test_connection_shares, .limits.connections_max = CROWD),
+        SERVER_CASE(limit__a_project_leaves_requests_to_others, .test = test_request_shares, .limits.requests_max = CROWD),
+        SERVER_CASE(limit__a_tenant_gets_the_whole_limit_and_another_is_still_served, .test = test_whole_limit, .limits.requests_max = CROWD),
+        SERVER_CASE(server__slow_head_is_408, .test = test_slow_head, .limits.header_timeout_ms = 20),
         cmocka_unit_test(server__idle_connections_are_closed),
-        cmocka_unit_test(server__slow_body_times_out),
-        cmocka_unit_test(server__slow_reader_times_out),
-        cmocka_unit_test(server__stays_close_to_a_slow_reader),
-        cmocka_unit_test(server__a_reader_has_time_for_what_it_has_buffered),
-        cmocka_unit_test(server__many_parts_are_one_chunk),
-        cmocka_unit_test(server__a_steady_reader_has_a_timeout_for_each_piece),
-        cmocka_unit_test(limit__requests_being_handled),
-        cmocka_unit_test(server__turns_are_for_work),
-        cmocka_unit_test(limit__connections),
-        cmocka_unit_test(server__stops_gracefully),
-        cmocka_unit_test(server__drain_answers_who_could_not_know),
-        cmocka_unit_test(server__stop_cancels_at_its_deadline),
+        SERVER_CASE(server__slow_body_times_out, .test = test_slow_body, .limits.body_timeout_ms = 20),
+        SERVER_CASE(server__slow_reader_times_out, .test = test_slow_reader, .limits.send_timeout_ms = 20),
+        SERVER_CASE(server__stays_close_to_a_slow_reader, .test = test_unsent_bytes, .limits.send_timeout_ms = 200),
+        SERVER_CASE(server__a_reader_has_time_for_what_it_has_buffered, .test = test_slowed_reader, .limits.send_timeout_ms = STEADY_TIMEOUT_MS),
+        SERVER_CASE(server__many_parts_are_one_chunk, .test = test_one_chunk),
+        SERVER_CASE(server__a_steady_reader_has_a_timeout_for_each_piece, .test = test_steady_reader, .limits.send_timeout_ms = STEADY_TIMEOUT_MS),
+        SERVER_CASE(limit__requests_being_handled, .test = test_overload, .limits.requests_max = 1),
+        SERVER_CASE(server__turns_are_for_work, .test = test_turns, .limits.turns = 1),
+        SERVER_CASE(limit__connections, .test = test_connections_max, .limits.connections_max = 2),
+        SERVER_CASE(server__stops_gracefully, .test = test_graceful_stop),
+        SERVER_CASE(server__drain_answers_who_could_not_know, .test = test_drain),
+        SERVER_CASE(server__stop_cancels_at_its_deadline, .test = test_stop_deadline),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -35,13 +35,6 @@ static void test_keep_alive(struct fixture *f)
     client_close(&c);
 }
 
-static void server__keeps_a_connection(void **state)
-{
-    struct fixture f = { 0 };
-    (void)state;
-    run(&f, test_keep_alive);
-}
-
 static void test_failure_in_body(struct fixture *f)
 {
     struct failures found[FAILURES_SERVICES_MAX];
@@ -57,13 +50,6 @@ static void test_failure_in_body(struct fixture *f)
     assert_int_equal(found[0].requests, 1);
     assert_non_null(strstr(found[0].cause, "got 507 in its body: No space left"));
     client_close(&c);
-}
-
-static void server__counts_a_failure_inside_a_200(void **state)
-{
-    struct fixture f = { 0 };
-    (void)state;
-    run(&f, test_failure_in_body);
 }
 
 static void test_ids(struct fixture *f)
@@ -120,13 +106,6 @@ static void test_outcomes(struct fixture *f)
     assert_outcome(f, "GET /sized HTTP/1.0\r\n\r\n", "HTTP/1.0", 100000);
 }
 
-static void server__tells_what_became_of_a_request(void **state)
-{
-    struct fixture f = { 0 };
-    (void)state;
-    run(&f, test_outcomes);
-}
-
 static void keep_line(void *arg, enum log_level level, const char *line)
 {
     char *kept = arg;
@@ -150,13 +129,6 @@ static void test_secrets(struct fixture *f)
     client_close(&c);
     log_set_sink(NULL, NULL);
     assert_non_null(strstr(line, "/sized?x=1&X-Amz-Signature=XXXX"));
-}
-
-static void server__logs_no_signatures(void **state)
-{
-    struct fixture f = { 0 };
-    (void)state;
-    run(&f, test_secrets);
 }
 
 static void test_pipeline(struct fixture *f)
@@ -185,13 +157,6 @@ static void test_pipeline(struct fixture *f)
     client_close(&c);
 }
 
-static void server__answers_pipelined_requests_in_order(void **state)
-{
-    struct fixture f = { 0 };
-    (void)state;
-    run(&f, test_pipeline);
-}
-
 static void test_byte_by_byte(struct fixture *f)
 {
     static const char text[] = "\r\nPUT /a HTTP/1.1\r\n" HOST "Transfer-Encoding: chunked\r\n\r\n"
@@ -206,13 +171,6 @@ static void test_byte_by_byte(struct fixture *f)
     assert_body(body, "oneto");
     assert_int_equal(client_answer(&c, false, NULL, &body), 200);
     client_close(&c);
-}
-
-static void server__takes_bytes_one_by_one(void **state)
-{
-    struct fixture f = { 0 };
-    (void)state;
-    run(&f, test_byte_by_byte);
 }
 
 static void test_large(struct fixture *f)
@@ -259,13 +217,6 @@ static void test_large(struct fixture *f)
     free(data);
 }
 
-static void server__carries_large_bodies(void **state)
-{
-    struct fixture f = { 0 };
-    (void)state;
-    run(&f, test_large);
-}
-
 /* A head that nearly fills its buffer leaves no room for chunk lines: it is set aside, and stays valid. */
 static void test_head_fills_buffer(struct fixture *f)
 {
@@ -286,13 +237,6 @@ static void test_head_fills_buffer(struct fixture *f)
         assert_int_equal(strtoul(f->path + 1, NULL, 10), size);
         client_close(&c);
     }
-}
-
-static void server__head_may_fill_its_buffer(void **state)
-{
-    struct fixture f = { 0 };
-    (void)state;
-    run(&f, test_head_fills_buffer);
 }
 
 /* --- What is not sent. --- */
@@ -331,13 +275,6 @@ static void test_head_rules(struct fixture *f)
     client_close(&c);
 }
 
-static void server__sends_no_body_where_there_is_none(void **state)
-{
-    struct fixture f = { 0 };
-    (void)state;
-    run(&f, test_head_rules);
-}
-
 static void test_http10(struct fixture *f)
 {
     struct client c;
@@ -362,13 +299,6 @@ static void test_http10(struct fixture *f)
     client_close(&c);
 }
 
-static void server__speaks_http_1_0(void **state)
-{
-    struct fixture f = { 0 };
-    (void)state;
-    run(&f, test_http10);
-}
-
 static void test_reply_headers(struct fixture *f)
 {
     struct client c;
@@ -386,13 +316,6 @@ static void test_reply_headers(struct fixture *f)
     assert_int_equal(client_answer(&c, false, &head, &body), 507);
     assert_int_equal(f->write_rc, -E_LIMIT);
     client_close(&c);
-}
-
-static void server__refuses_bad_answer_headers(void **state)
-{
-    struct fixture f = { 0 };
-    (void)state;
-    run(&f, test_reply_headers);
 }
 
 static void test_handler_mistakes(struct fixture *f)
@@ -418,13 +341,6 @@ static void test_handler_mistakes(struct fixture *f)
     assert_true(body.size < 100);
     client_read_to_end(&c);                 /* Closed: the client sees that it is short. */
     client_close(&c);
-}
-
-static void server__never_fakes_a_whole_answer(void **state)
-{
-    struct fixture f = { 0 };
-    (void)state;
-    run(&f, test_handler_mistakes);
 }
 
 /* --- Expect. --- */
@@ -466,13 +382,6 @@ static void test_continue(struct fixture *f)
     client_close(&c);
 }
 
-static void server__says_continue_when_the_body_is_wanted(void **state)
-{
-    struct fixture f = { 0 };
-    (void)state;
-    run(&f, test_continue);
-}
-
 /* --- Bodies that nobody read. --- */
 
 static void test_unread(struct fixture *f)
@@ -507,13 +416,6 @@ static void test_unread(struct fixture *f)
     free(data);
 }
 
-static void server__drains_a_little_and_closes_on_much(void **state)
-{
-    struct fixture f = { 0 };
-    (void)state;
-    run(&f, test_unread);
-}
-
 static void test_client_leaves(struct fixture *f)
 {
     struct client c;
@@ -542,13 +444,6 @@ static void test_client_leaves(struct fixture *f)
     assert_int_equal(f->write_rc, -E_CLOSED);
 }
 
-static void server__notices_that_the_client_left(void **state)
-{
-    struct fixture f = { 0 };
-    (void)state;
-    run(&f, test_client_leaves);
-}
-
 static void test_bad_chunk(struct fixture *f)
 {
     struct client c;
@@ -560,13 +455,6 @@ static void test_bad_chunk(struct fixture *f)
     assert_int_equal(client_answer(&c, false, NULL, NULL), -1);   /* What follows is not a request. */
     assert_int_equal(f->handled, 1);
     client_close(&c);
-}
-
-static void server__bad_chunk_ends_the_connection(void **state)
-{
-    struct fixture f = { 0 };
-    (void)state;
-    run(&f, test_bad_chunk);
 }
 
 /* --- Malformed heads. --- */
@@ -594,13 +482,6 @@ static void test_malformed(struct fixture *f)
         client_close(&c);
     }
     assert_int_equal(f->handled, 0);
-}
-
-static void server__malformed_heads_are_answered_and_closed(void **state)
-{
-    struct fixture f = { 0 };
-    (void)state;
-    run(&f, test_malformed);
 }
 
 /* --- TLS. --- */
@@ -639,24 +520,24 @@ static void server__speaks_tls(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(server__counts_a_failure_inside_a_200),   /* First: failures are counted by process. */
-        cmocka_unit_test(server__keeps_a_connection),
+        SERVER_CASE(server__counts_a_failure_inside_a_200, .test = test_failure_in_body),   /* First: failures are counted by process. */
+        SERVER_CASE(server__keeps_a_connection, .test = test_keep_alive),
         cmocka_unit_test(server__request_ids_are_its_own),
-        cmocka_unit_test(server__tells_what_became_of_a_request),
-        cmocka_unit_test(server__logs_no_signatures),
-        cmocka_unit_test(server__answers_pipelined_requests_in_order),
-        cmocka_unit_test(server__takes_bytes_one_by_one),
-        cmocka_unit_test(server__carries_large_bodies),
-        cmocka_unit_test(server__head_may_fill_its_buffer),
-        cmocka_unit_test(server__sends_no_body_where_there_is_none),
-        cmocka_unit_test(server__speaks_http_1_0),
-        cmocka_unit_test(server__refuses_bad_answer_headers),
-        cmocka_unit_test(server__never_fakes_a_whole_answer),
-        cmocka_unit_test(server__says_continue_when_the_body_is_wanted),
-        cmocka_unit_test(server__drains_a_little_and_closes_on_much),
-        cmocka_unit_test(server__notices_that_the_client_left),
-        cmocka_unit_test(server__bad_chunk_ends_the_connection),
-        cmocka_unit_test(server__malformed_heads_are_answered_and_closed),
+        SERVER_CASE(server__tells_what_became_of_a_request, .test = test_outcomes),
+        SERVER_CASE(server__logs_no_signatures, .test = test_secrets),
+        SERVER_CASE(server__answers_pipelined_requests_in_order, .test = test_pipeline),
+        SERVER_CASE(server__takes_bytes_one_by_one, .test = test_byte_by_byte),
+        SERVER_CASE(server__carries_large_bodies, .test = test_large),
+        SERVER_CASE(server__head_may_fill_its_buffer, .test = test_head_fills_buffer),
+        SERVER_CASE(server__sends_no_body_where_there_is_none, .test = test_head_rules),
+        SERVER_CASE(server__speaks_http_1_0, .test = test_http10),
+        SERVER_CASE(server__refuses_bad_answer_headers, .test = test_reply_headers),
+        SERVER_CASE(server__never_fakes_a_whole_answer, .test = test_handler_mistakes),
+        SERVER_CASE(server__says_continue_when_the_body_is_wanted, .test = test_continue),
+        SERVER_CASE(server__drains_a_little_and_closes_on_much, .test = test_unread),
+        SERVER_CASE(server__notices_that_the_client_left, .test = test_client_leaves),
+        SERVER_CASE(server__bad_chunk_ends_the_connection, .test = test_bad_chunk),
+        SERVER_CASE(server__malformed_heads_are_answered_and_closed, .test = test_malformed),
         cmocka_unit_test(server__speaks_tls),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

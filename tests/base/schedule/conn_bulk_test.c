@@ -7,6 +7,7 @@
 #include "base/schedule/conn_bulk.h"
 #include "base/counter.h"
 #include "base/env_kernel.h"
+#include "tests/lib/cases.h"
 
 enum { PEERS = 2, FRAME_BYTES = 1024, PATIENCE_S = 60 };
 
@@ -51,15 +52,10 @@ WAITS static void write_beside_a_busy_peer(struct env *env, void *arg)
     listener_free(listener);
 }
 
-static void bulk__paces_all_nodes_while_one_is_busy(void **state)
-{
-    (void)state;
-    assert_int_equal(kernel_main(&(struct kernel_options){0}, write_beside_a_busy_peer, NULL), 0);
-}
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(bulk__paces_all_nodes_while_one_is_busy)};
+    const struct CMUnitTest tests[] = {
+        TEST_CASE("bulk__paces_all_nodes_while_one_is_busy", .on_kernel = write_beside_a_busy_peer)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

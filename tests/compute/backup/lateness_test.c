@@ -1,6 +1,7 @@
 /* When a schedule counts as late. */
 #include "base/env_kernel.h"
 #include "compute/backup/private.h"
+#include "tests/lib/cases.h"
 #include "tests/lib/test.h"
 
 enum { DAY_S = 86400 };
@@ -32,15 +33,10 @@ static void check_states(struct env *env, void *arg)
     assert_int_equal(state_after_outage(env, -DAY_S), SCHEDULE_LATE); /* The clock was set back. */
 }
 
-static void requested_run__makes_up_for_missed_slots(void **state)
-{
-    (void)state;
-    assert_int_equal(kernel_main(NULL, check_states, NULL), 0);
-}
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(requested_run__makes_up_for_missed_slots)};
+    const struct CMUnitTest tests[] = {
+        TEST_CASE("requested_run__makes_up_for_missed_slots", .on_kernel = check_states)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

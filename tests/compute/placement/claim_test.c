@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "compute/placement/claim.h"
 #include "tests/lib/test.h"
+#include "tests/lib/tree.h"
 
 enum { PROVIDER, CONSUMER, KINDS };
 static const struct mirror_kind     kinds[KINDS] = { [PROVIDER] = PLACEMENT_KIND_PROVIDER, [CONSUMER] = PLACEMENT_KIND_CONSUMER };
@@ -26,7 +27,7 @@ static void run_task(struct env *env, void *test)
 {
     struct fixture f = { .env = env };
     struct error   err = { 0 };
-    char           dir[] = "/tmp/claim_test.XXXXXX", command[64];
+    char           dir[] = "/tmp/claim_test.XXXXXX";
 
     assert_non_null(mkdtemp(dir));
     arena_init(&f.arena, 256 * 1024 * 1024);
@@ -40,8 +41,7 @@ static void run_task(struct env *env, void *test)
     mirror_done(&f.mirror);
     control_close(f.control);
     arena_done(&f.arena);
-    snprintf(command, sizeof command, "rm -rf %s", dir);
-    assert_int_equal(system(command), 0);
+    test_remove_tree(dir);
 }
 
 static void run_in_loop(void **state)

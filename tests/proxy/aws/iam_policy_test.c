@@ -5,23 +5,8 @@
 #include <stdlib.h>
 
 #include "identity/iam.h"
+#include "tests/lib/arena_case.h"
 #include "tests/lib/test.h"
-
-static struct arena arena;
-
-static int setup(void **state)
-{
-    (void)state;
-    arena_init(&arena, S3_POLICY_ARENA_BYTES);
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    (void)state;
-    arena_done(&arena);
-    return 0;
-}
 
 static int parse(const char *json, enum policy_use use, struct s3_policy **ret)
 {
@@ -257,13 +242,13 @@ static void builtin__policies_are_valid(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(principal__has_actions_and_resources_of_any_service, setup, teardown),
-        cmocka_unit_test_setup_teardown(sid__is_unique, setup, teardown),
-        cmocka_unit_test_setup_teardown(service__each_has_its_own_actions_and_resources, setup, teardown),
-        cmocka_unit_test_setup_teardown(principal__is_named_by_its_whole_arn, setup, teardown),
-        cmocka_unit_test_setup_teardown(grant__is_the_most_that_is_said, setup, teardown),
-        cmocka_unit_test_setup_teardown(trust__in_a_provider, setup, teardown),
-        cmocka_unit_test_setup_teardown(builtin__policies_are_valid, setup, teardown),
+        ARENA_CASE(principal__has_actions_and_resources_of_any_service, S3_POLICY_ARENA_BYTES),
+        ARENA_CASE(sid__is_unique, S3_POLICY_ARENA_BYTES),
+        ARENA_CASE(service__each_has_its_own_actions_and_resources, S3_POLICY_ARENA_BYTES),
+        ARENA_CASE(principal__is_named_by_its_whole_arn, S3_POLICY_ARENA_BYTES),
+        ARENA_CASE(grant__is_the_most_that_is_said, S3_POLICY_ARENA_BYTES),
+        ARENA_CASE(trust__in_a_provider, S3_POLICY_ARENA_BYTES),
+        ARENA_CASE(builtin__policies_are_valid, S3_POLICY_ARENA_BYTES),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,23 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "tests/lib/arena_case.h"
 #include "tests/lib/test.h"
-
-static struct arena arena;
-
-static int setup(void **state)
-{
-    (void)state;
-    arena_init(&arena, S3_POLICY_ARENA_BYTES);
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    (void)state;
-    arena_done(&arena);
-    return 0;
-}
 
 /* --- Reading. --- */
 
@@ -635,7 +620,7 @@ static void actions__have_names_resources_and_acl_permissions(void **state)
 
 int main(void)
 {
-#define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define T(name) ARENA_CASE(name, S3_POLICY_ARENA_BYTES)
     const struct CMUnitTest tests[] = {
         T(parse__takes_what_aws_takes),
         T(parse__refuses_what_is_no_policy),

@@ -4,23 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "tests/lib/arena_case.h"
+#include "tests/lib/slices.h"
 #include "tests/lib/test.h"
-
-static struct arena arena;
-
-static int setup(void **state)
-{
-    (void)state;
-    arena_init(&arena, XML_ARENA_BYTES);
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    (void)state;
-    arena_done(&arena);
-    return 0;
-}
 
 static struct xml_node *parsed(const char *text)
 {
@@ -41,12 +27,6 @@ static int refusal(struct slice text, const char *root)
     return rc;
 }
 
-static void assert_slice(struct slice got, const char *want)
-{
-    assert_int_equal(got.size, strlen(want));
-    assert_memory_equal(got.size ? (const char *)got.data : "", want, got.size);
-}
-
 static void parse__gives_a_tree_by_names(void **state)
 {
     struct xml_node *root =
@@ -55,12 +35,12 @@ static void parse__gives_a_tree_by_names(void **state)
 
     (void)state;
     assert_true(xml_is(root, "Top"));
-    assert_slice(xml_child(xml_child(root, "B"), "C")->text, " one ");
-    assert_slice(xml_word(xml_child(root, "B"), "C"), "one");
-    assert_slice(xml_again(xml_child(xml_child(root, "B"), "C"))->text, "two");
+    assert_text(xml_child(xml_child(root, "B"), "C")->text, " one ");
+    assert_text(xml_word(xml_child(root, "B"), "C"), "one");
+    assert_text(xml_again(xml_child(xml_child(root, "B"), "C"))->text, "two");
     assert_null(xml_again(xml_again(xml_child(xml_child(root, "B"), "C"))));
-    assert_slice(xml_word(root, "D"), "<&>&A");
-    assert_slice(xml_word(root, "E"), "");
+    assert_text(xml_word(root, "D"), "<&>&A");
+    assert_text(xml_word(root, "E"), "");
     assert_int_equal(xml_count(xml_child(root, "B"), "C"), 2);
     assert_null(xml_child(xml_child(root, "B"), "X"));
     assert_null(xml_child(NULL, "B"));
@@ -72,7 +52,7 @@ static void parse__keeps_the_type_of_a_grantee(void **state)
                                    "xsi:type=\"Group\"><URI>u</URI></Grantee>");
 
     (void)state;
-    assert_slice(root->type, "Group");
+    assert_text(root->type, "Group");
 }
 
 static void parse__reads_utf8_whatever_is_declared_and_cuts_no_text(void **state)
@@ -82,7 +62,7 @@ static void parse__reads_utf8_whatever_is_declared_and_cuts_no_text(void **state
 
     (void)state;
     snprintf(text, sizeof text, "%s<a>\xc3\xa4</a>", latin);
-    assert_slice(parsed(text)->text, "\xc3\xa4");
+    assert_text(parsed(text)->text, "\xc3\xa4");
     snprintf(text, sizeof text, "%s<a>\xe4</a>", latin);
     assert_int_equal(refusal(slice_str(text), NULL), S3_MALFORMED_XML);
     snprintf(text, sizeof text, "<a>%5000s</a>", "");
@@ -273,10 +253,10 @@ static void write__escapes_and_is_read_back(void **state)
     assert_false(t.failed);
     struct xml_node *root = NULL;
     assert_int_equal(xml_parse(&arena, text_slice(&t), "Result", &root, NULL), 0);
-    assert_slice(xml_child(root, "Key")->text, value);
-    assert_slice(xml_word(root, "Size"), "12345678901234567890");
-    assert_slice(xml_word(root, "Yes"), "true");
-    assert_slice(xml_word(root, "When"), "2026-01-31T12:00:00.123Z");
+    assert_text(xml_child(root, "Key")->text, value);
+    assert_text(xml_word(root, "Size"), "12345678901234567890");
+    assert_text(xml_word(root, "Yes"), "true");
+    assert_text(xml_word(root, "When"), "2026-01-31T12:00:00.123Z");
     text_done(&t);
 }
 
@@ -286,13 +266,13 @@ static void write__control_bytes_are_references(void **state)
 
     (void)state;
     xml_escape(&t, SLICE("\x01x\x1f"));
-    assert_slice(text_slice(&t), "&#x01;x&#x1f;");
+    assert_text(text_slice(&t), "&#x01;x&#x1f;");
     text_done(&t);
 }
 
 int main(void)
 {
-#define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define T(name) ARENA_CASE(name, XML_ARENA_BYTES)
     const struct CMUnitTest tests[] = {
         T(parse__gives_a_tree_by_names),
         T(parse__keeps_the_type_of_a_grantee),

@@ -6,6 +6,7 @@
 #include "base/env_kernel.h"
 #include "proxy/kms/private.h"
 #include "tests/lib/test.h"
+#include "tests/lib/tree.h"
 
 #define PROJECT "0123456789abcdef0123456789abcdef"
 
@@ -49,7 +50,7 @@ static struct identity_context *somebody(struct fixture *f, const char *project,
 
 static void run_task(struct env *env, void *arg)
 {
-    char           dir[] = "/tmp/kms_test.XXXXXX", command[64];
+    char           dir[] = "/tmp/kms_test.XXXXXX";
     struct fixture f = { .control = NULL };
 
     real = env;
@@ -71,8 +72,7 @@ static void run_task(struct env *env, void *arg)
     arena_done(&f.arena);
     crypt_keys_close(f.keys);
     control_close(f.control);
-    snprintf(command, sizeof command, "rm -rf %s", dir);
-    assert_int_equal(system(command), 0);
+    test_remove_tree(dir);
 }
 
 static void run_in_loop(void **state)

@@ -20,6 +20,7 @@
 #include "proxy/replication/audit.c" // NOLINT(bugprone-suspicious-include)
 
 #include "base/env_kernel.h"
+#include "tests/lib/cases.h"
 
 /* The project "p" has the buckets a, b and c, and "q" has d and e. A page of a listing has one bucket. */
 static const char buckets[] = "abcde";
@@ -197,15 +198,10 @@ WAITS static void run_audits(struct env *env, void *arg)
     json_decref(target.unaudited);
 }
 
-static void audit__goes_past_failures_and_repeats_only_those(void **state)
-{
-    (void)state;
-    assert_int_equal(kernel_main(NULL, run_audits, NULL), 0);
-}
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(audit__goes_past_failures_and_repeats_only_those)};
+    const struct CMUnitTest tests[] = {
+        TEST_CASE("audit__goes_past_failures_and_repeats_only_those", .on_kernel = run_audits)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

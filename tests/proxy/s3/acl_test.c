@@ -3,28 +3,15 @@
 
 #include <stdlib.h>
 
+#include "tests/lib/arena_case.h"
+#include "tests/lib/slices.h"
 #include "tests/lib/test.h"
 
 #define ALL_USERS "http://acs.amazonaws.com/groups/global/AllUsers"
 #define AUTHENTICATED "http://acs.amazonaws.com/groups/global/AuthenticatedUsers"
 
-static struct arena            arena;
 static const struct acl_person owner = { { (const uint8_t *)"p1", 2 }, { (const uint8_t *)"main", 4 } };
 static const struct acl_person other = { { (const uint8_t *)"p2", 2 }, { (const uint8_t *)"alt", 3 } };
-
-static int setup(void **state)
-{
-    (void)state;
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    (void)state;
-    arena_done(&arena);
-    return 0;
-}
 
 static int by_id(void *ctx, struct slice id, struct arena *a, struct slice *ret_name)
 {
@@ -50,12 +37,6 @@ static int by_email(void *ctx, struct slice email, struct arena *a, struct acl_p
 }
 
 static const struct acl_names names = { by_id, by_email, NULL };
-
-static void assert_text(struct slice got, const char *want)
-{
-    assert_int_equal(got.size, strlen(want));
-    assert_memory_equal(got.size ? (const char *)got.data : "", want, got.size);
-}
 
 /* "main:15 all:1" - who has what, in order. */
 static void assert_grants(const Rs__Acl *acl, const char *want)
@@ -345,7 +326,7 @@ static void acl__survives_packing(void **state)
 
 int main(void)
 {
-#define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define T(name) ARENA_CASE(name, ARENA_LIMIT_DEFAULT)
     const struct CMUnitTest tests[] = {
         T(canned__gives_what_its_name_says),
         T(headers__make_grants),

@@ -2,32 +2,11 @@
 #include "proxy/s3/body.h"
 
 #include "base/env_kernel.h"
+#include "tests/lib/cases.h"
+#include "tests/proxy/s3/pieces.h"
 #include "tests/proxy/s3/request.h"
 
 enum { EXAMPLE_BYTES = 66560, ROOM = 1024 * 1024 };
-
-/* Hands out 'bytes', at most 'step' at once. */
-struct pieces {
-    struct slice bytes;
-    size_t       at, step;
-    int          rc;      /* In the end; 0: just the end. */
-};
-
-static int pieces_read(void *ctx, void *data, size_t capacity, size_t *ret_size)
-{
-    struct pieces *p = ctx;
-    size_t         n = p->bytes.size - p->at;
-
-    n = n < p->step ? n : p->step;
-    n = n < capacity ? n : capacity;
-    if (n == 0 && p->rc)
-        return p->rc;
-    if (n)
-        memcpy(data, p->bytes.data + p->at, n);
-    p->at += n;
-    *ret_size = n;
-    return 0;
-}
 
 static struct error   last;
 static struct s3_auth auth;
@@ -409,12 +388,6 @@ static void run_on_workers(struct env *env, void *arg)
     arena_done(&rq.arena);
 }
 
-static void plain__long_pieces_go_to_a_worker(void **unused)
-{
-    (void)unused;
-    assert_int_equal(kernel_main(NULL, run_on_workers, NULL), 0);
-}
-
 static void content_encoding__aws_chunked_is_taken_away(void **unused)
 {
     static const char *const cases[][2] = {
@@ -442,7 +415,8 @@ int main(void)
         cmocka_unit_test(signed_chunks__each_signature_counts), cmocka_unit_test(signed_trailers__announced_and_signed),
         cmocka_unit_test(unsigned_chunks__what_is_accepted_and_what_not), cmocka_unit_test(unsigned_chunks__limits),
         cmocka_unit_test(plain__hash_and_length), cmocka_unit_test(plain__failures_of_the_transport),
-        cmocka_unit_test(body_all__limit), cmocka_unit_test(plain__long_pieces_go_to_a_worker),
+        cmocka_unit_test(body_all__limit),
+        TEST_CASE("plain__long_pieces_go_to_a_worker", .on_kernel = run_on_workers),
         cmocka_unit_test(content_encoding__aws_chunked_is_taken_away),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -3,23 +3,9 @@
 
 #include <stdlib.h>
 
+#include "tests/lib/arena_case.h"
+#include "tests/lib/slices.h"
 #include "tests/lib/test.h"
-
-static struct arena arena;
-
-static int setup(void **state)
-{
-    (void)state;
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    (void)state;
-    arena_done(&arena);
-    return 0;
-}
 
 #define RULE(text) "<CORSRule>" text "</CORSRule>"
 #define GET "<AllowedMethod>GET</AllowedMethod>"
@@ -86,12 +72,6 @@ static void match__all_request_headers_must_be_allowed(void **state)
     assert_int_equal(match(c, "a", "GET", " , "), 0);
     assert_int_equal(match(rules(RULE(GET ORIGIN("*"))), "a", "GET", "range"), -1);
     assert_int_equal(match(rules(RULE(GET ORIGIN("*") ALLOW("*"))), "a", "GET", "range"), 0);
-}
-
-static void assert_text(struct slice got, const char *want)
-{
-    assert_int_equal(got.size, strlen(want));
-    assert_memory_equal(got.size ? (const char *)got.data : "", want, got.size);
 }
 
 static void answer__names_origin_methods_and_headers(void **state)
@@ -194,7 +174,7 @@ static void write__is_read_back(void **state)
 
 int main(void)
 {
-#define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define T(name) ARENA_CASE(name, ARENA_LIMIT_DEFAULT)
     const struct CMUnitTest tests[] = {
         T(match__origins_with_one_wildcard),
         T(match__all_request_headers_must_be_allowed),

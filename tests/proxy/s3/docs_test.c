@@ -4,29 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "tests/lib/arena_case.h"
+#include "tests/lib/slices.h"
 #include "tests/lib/test.h"
-
-static struct arena arena;
-
-static int setup(void **state)
-{
-    (void)state;
-    arena_init(&arena, XML_ARENA_BYTES);
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    (void)state;
-    arena_done(&arena);
-    return 0;
-}
-
-static void assert_text(struct slice got, const char *want)
-{
-    assert_int_equal(got.size, strlen(want));
-    assert_memory_equal(got.size ? (const char *)got.data : "", want, got.size);
-}
 
 /* What a writer wrote, after S3's declaration and root. */
 static void assert_written(struct text *t, const char *root, const char *want)
@@ -528,7 +508,7 @@ static void complete__takes_all_parts_there_can_be(void **state)
 
 int main(void)
 {
-#define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define T(name) ARENA_CASE(name, XML_ARENA_BYTES)
     const struct CMUnitTest tests[] = {
         T(tagging__is_read_and_written),
         T(tagging__refuses_what_is_wrong),

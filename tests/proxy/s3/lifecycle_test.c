@@ -3,26 +3,12 @@
 
 #include <stdlib.h>
 
+#include "tests/lib/arena_case.h"
+#include "tests/lib/slices.h"
 #include "tests/lib/test.h"
 
 #define DAY UINT64_C(86400000000)
 #define T0 (UINT64_C(20000) * DAY)   /* A midnight. */
-
-static struct arena arena;
-
-static int setup(void **state)
-{
-    (void)state;
-    arena_init(&arena, XML_ARENA_BYTES);
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    (void)state;
-    arena_done(&arena);
-    return 0;
-}
 
 #define RULE(text) "<Rule>" text "</Rule>"
 #define ON "<Status>Enabled</Status>"
@@ -55,12 +41,6 @@ static struct lifecycle *rules(const char *text)
 
     assert_int_equal(parse(text, &l), 0);
     return l;
-}
-
-static void assert_text(struct slice got, const char *want)
-{
-    assert_int_equal(got.size, strlen(want));
-    assert_memory_equal(got.size ? (const char *)got.data : "", want, got.size);
 }
 
 static void assert_refused(const char *text, int code)
@@ -452,7 +432,7 @@ static void days__do_not_overflow(void **state)
 
 int main(void)
 {
-#define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define T(name) ARENA_CASE(name, XML_ARENA_BYTES)
     const struct CMUnitTest tests[] = {
         T(parse__refuses_broken_documents),
         T(parse__refuses_values_that_make_no_sense),

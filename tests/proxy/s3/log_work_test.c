@@ -2,6 +2,7 @@
 #include "proxy/s3/log_work.h"
 
 #include "base/counter.h"
+#include "tests/lib/cases.h"
 #include "tests/lib/object_cluster.h"
 #include "tests/lib/test.h"
 
@@ -86,12 +87,6 @@ WAITS static void stop_task(struct object_cluster *f)
     logs_free(logs);
 }
 
-static void logs__are_written_at_a_stop(void **state)
-{
-    (void)state;
-    object_cluster_run(stop_task);
-}
-
 WAITS static void flush_task(struct object_cluster *f)
 {
     struct s3_logs *logs = logs_begin(f);
@@ -116,12 +111,6 @@ WAITS static void flush_task(struct object_cluster *f)
     assert_int_equal(text.size, 0);
     logs_stop(logs, f->soon);
     logs_free(logs);
-}
-
-static void flush__writes_what_the_target_has_got(void **state)
-{
-    (void)state;
-    object_cluster_run(flush_task);
 }
 
 /* A target without room is tried again; one that does not let a source in, or is gone, is not. */
@@ -153,18 +142,12 @@ WAITS static void failure_task(struct object_cluster *f)
     logs_free(logs);
 }
 
-static void failures__keep_records_or_count_them(void **state)
-{
-    (void)state;
-    object_cluster_run(failure_task);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(logs__are_written_at_a_stop),
-        cmocka_unit_test(flush__writes_what_the_target_has_got),
-        cmocka_unit_test(failures__keep_records_or_count_them),
+        TEST_CASE("logs__are_written_at_a_stop", .on_objects = stop_task),
+        TEST_CASE("flush__writes_what_the_target_has_got", .on_objects = flush_task),
+        TEST_CASE("failures__keep_records_or_count_them", .on_objects = failure_task),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

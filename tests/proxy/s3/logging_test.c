@@ -2,6 +2,7 @@
 #include "proxy/s3/logging.h"
 
 #include "proxy/s3/call.h"
+#include "tests/lib/arena_case.h"
 #include "tests/lib/test.h"
 
 #define STATUS(inside) "<BucketLoggingStatus>" inside "</BucketLoggingStatus>"
@@ -10,22 +11,6 @@
 #define FORMAT(inside) "<TargetObjectKeyFormat>" inside "</TargetObjectKeyFormat>"
 #define BY(time) FORMAT("<PartitionedPrefix><PartitionDateSource>" time "</PartitionDateSource></PartitionedPrefix>")
 #define FILTER(name, value) "<FilterRule><Name>" name "</Name><Value>" value "</Value></FilterRule>"
-
-static struct arena arena;
-
-static int setup(void **state)
-{
-    (void)state;
-    arena_init(&arena, XML_ARENA_BYTES);
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    (void)state;
-    arena_done(&arena);
-    return 0;
-}
 
 static int by_id(void *ctx, struct slice id, struct arena *a, struct slice *ret_name)
 {
@@ -283,16 +268,16 @@ static void allowed__other_projects_have_to_be_meant(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(settings__read_back_as_they_were_asked_for, setup, teardown),
-        cmocka_unit_test_setup_teardown(settings__what_does_not_fit_is_refused, setup, teardown),
-        cmocka_unit_test_setup_teardown(settings__same_is_what_says_the_same, setup, teardown),
-        cmocka_unit_test_setup_teardown(journal__has_the_keys_that_its_filter_lets_through, setup, teardown),
-        cmocka_unit_test_setup_teardown(keys__are_those_that_are_documented, setup, teardown),
-        cmocka_unit_test_setup_teardown(keys__ascend_with_the_time, setup, teardown),
-        cmocka_unit_test_setup_teardown(targets__are_shared_unless_keys_tell_sources_apart, setup, teardown),
-        cmocka_unit_test_setup_teardown(allowed__by_a_policy_that_names_the_service, setup, teardown),
-        cmocka_unit_test_setup_teardown(allowed__by_the_acl_for_own_buckets, setup, teardown),
-        cmocka_unit_test_setup_teardown(allowed__other_projects_have_to_be_meant, setup, teardown),
+        ARENA_CASE(settings__read_back_as_they_were_asked_for, XML_ARENA_BYTES),
+        ARENA_CASE(settings__what_does_not_fit_is_refused, XML_ARENA_BYTES),
+        ARENA_CASE(settings__same_is_what_says_the_same, XML_ARENA_BYTES),
+        ARENA_CASE(journal__has_the_keys_that_its_filter_lets_through, XML_ARENA_BYTES),
+        ARENA_CASE(keys__are_those_that_are_documented, XML_ARENA_BYTES),
+        ARENA_CASE(keys__ascend_with_the_time, XML_ARENA_BYTES),
+        ARENA_CASE(targets__are_shared_unless_keys_tell_sources_apart, XML_ARENA_BYTES),
+        ARENA_CASE(allowed__by_a_policy_that_names_the_service, XML_ARENA_BYTES),
+        ARENA_CASE(allowed__by_the_acl_for_own_buckets, XML_ARENA_BYTES),
+        ARENA_CASE(allowed__other_projects_have_to_be_meant, XML_ARENA_BYTES),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,26 +4,8 @@
 #include "proxy/aws/postform.h"
 
 #include "proxy/object/checksum.h"
+#include "tests/proxy/s3/pieces.h"
 #include "tests/proxy/s3/request.h"
-
-struct pieces {
-    struct slice bytes;
-    size_t       at, step;
-};
-
-static int pieces_read(void *ctx, void *data, size_t capacity, size_t *ret_size)
-{
-    struct pieces *p = ctx;
-    size_t         n = p->bytes.size - p->at;
-
-    n = n < p->step ? n : p->step;
-    n = n < capacity ? n : capacity;
-    if (n)
-        memcpy(data, p->bytes.data + p->at, n);
-    p->at += n;
-    *ret_size = n;
-    return 0;
-}
 
 static struct error        last;
 static struct s3_auth      auth;
@@ -45,7 +27,7 @@ static int open_form(const char *type, struct slice body, size_t step)
     rc = s3_form_open(&form, &rq, &last);
     if (rc)
         return rc;
-    pieces = (struct pieces) { body, 0, step };
+    pieces = (struct pieces) { body, 0, step, 0 };
     form.source = (struct s3_source) { pieces_read, &pieces, NULL };
     return s3_form_fields(&form, &last);
 }

@@ -584,24 +584,12 @@ static void run(const char *policy, void (*task)(void *))
     test_env_free(w.t);
 }
 
-static void blob_place__plans_tolerate_what_the_ring_does(void **state)
-{
-    (void)state;
-    run(NULL, plans_task);
-}
-
 static void blob_place__written_without_a_host_survives_any_host(void **state)
 {
     (void)state;
     run("ec-4-2", host_away_task);
     run("ec-2-1", host_away_task);
     run("replicated-3", host_away_task);
-}
-
-static void blob_place__full_drives_in_an_outage_refuse_all_but_the_cleaner(void **state)
-{
-    (void)state;
-    run("ec-4-2", full_and_away_task);
 }
 
 static void blob_place__a_write_survives_the_host_that_stands_in(void **state)
@@ -619,29 +607,11 @@ static void blob_place__one_host_of_three_is_refused(void **state)
     run("replicated-3", one_host_left_task);
 }
 
-static void blob_place__a_full_drive_costs_no_tolerance(void **state)
-{
-    (void)state;
-    run("ec-4-2", full_drive_task);
-}
-
-static void blob_place__a_stand_in_is_read_after_it_lost_its_weight(void **state)
-{
-    (void)state;
-    run("replicated-1", weightless_task);
-}
-
 static void blob_place__falls_back_to_a_slow_drive(void **state)
 {
     (void)state;
     run(NULL, slow_drive_task);
     run(NULL, cramped_host_task);
-}
-
-static void blob_place__asynchronous_writes_stay_in_a_region_of_one_host(void **state)
-{
-    (void)state;
-    run(NULL, one_host_region_task);
 }
 
 WAITS static uint32_t find_holders(struct world *w, const Rs__Extent *extent)
@@ -756,12 +726,6 @@ static void blob_place__collection_in_an_outage_reaches_stand_ins_unless_pinned(
     run("ec-4-2", collected_in_outage_task);
 }
 
-static void blob_place__a_deletion_reaches_all_stand_ins_while_room_is_scarce(void **state)
-{
-    (void)state;
-    run("replicated-3", hidden_copies_task);
-}
-
 static void blob_place__the_cleaner_stays_on_a_full_drive_in_an_outage(void **state)
 {
     (void)state;
@@ -772,18 +736,22 @@ static void blob_place__the_cleaner_stays_on_a_full_drive_in_an_outage(void **st
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(blob_place__plans_tolerate_what_the_ring_does),
+        NAMED_WORLD_CASE(blob_place__plans_tolerate_what_the_ring_does, plans_task, NULL, 8),
         cmocka_unit_test(blob_place__written_without_a_host_survives_any_host),
-        cmocka_unit_test(blob_place__full_drives_in_an_outage_refuse_all_but_the_cleaner),
+        NAMED_WORLD_CASE(blob_place__full_drives_in_an_outage_refuse_all_but_the_cleaner, full_and_away_task,
+                         "ec-4-2", 8),
         cmocka_unit_test(blob_place__the_cleaner_stays_on_a_full_drive_in_an_outage),
         cmocka_unit_test(blob_place__a_write_survives_the_host_that_stands_in),
         cmocka_unit_test(blob_place__one_host_of_three_is_refused),
-        cmocka_unit_test(blob_place__a_full_drive_costs_no_tolerance),
-        cmocka_unit_test(blob_place__a_stand_in_is_read_after_it_lost_its_weight),
-        cmocka_unit_test(blob_place__a_deletion_reaches_all_stand_ins_while_room_is_scarce),
+        NAMED_WORLD_CASE(blob_place__a_full_drive_costs_no_tolerance, full_drive_task, "ec-4-2", 8),
+        NAMED_WORLD_CASE(blob_place__a_stand_in_is_read_after_it_lost_its_weight, weightless_task,
+                         "replicated-1", 8),
+        NAMED_WORLD_CASE(blob_place__a_deletion_reaches_all_stand_ins_while_room_is_scarce,
+                         hidden_copies_task, "replicated-3", 8),
         cmocka_unit_test(blob_place__collection_in_an_outage_reaches_stand_ins_unless_pinned),
         cmocka_unit_test(blob_place__falls_back_to_a_slow_drive),
-        cmocka_unit_test(blob_place__asynchronous_writes_stay_in_a_region_of_one_host),
+        NAMED_WORLD_CASE(blob_place__asynchronous_writes_stay_in_a_region_of_one_host, one_host_region_task,
+                         NULL, 8),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -36,25 +36,12 @@ WAITS static void edges(struct world *w)
     round_trip(w, 5 * unit * w->policy.k, 777777);
 }
 
-static void run(const char *name, uint32_t devices, void (*fn)(void *))
-{
-    struct world w = { .t = test_env_new(), .name = name, .devices = devices };
-
-    test_env_run(w.t, fn, &w);
-    test_env_free(w.t);
-}
-
 static void edges_task(void *arg)
 {
     setup(arg);
     edges(arg);
     teardown(arg);
 }
-
-static void blob__edge_sizes_replicated(void **s) { (void)s; run("replicated-3", 4, edges_task); }
-static void blob__edge_sizes_one_copy(void **s) { (void)s; run("replicated-1", 2, edges_task); }
-static void blob__edge_sizes_ec_4_2(void **s) { (void)s; run("ec-4-2", 6, edges_task); }
-static void blob__edge_sizes_ec_3_1(void **s) { (void)s; run("ec-3-1", 5, edges_task); }
 
 /* Longer than one blob. */
 static void many_task(void *arg)
@@ -90,7 +77,6 @@ static void many_task(void *arg)
     assert_int_equal(get(w, e, n, 0, 10), -E_UNAVAILABLE);
     teardown(w);
 }
-static void blob__longer_than_one_blob(void **s) { (void)s; run("replicated-2", 2, many_task); }
 
 /* Every pattern of m lost devices, seen as down, and answering with errors. */
 static void losses_task(void *arg)
@@ -129,8 +115,6 @@ static void losses_task(void *arg)
     }
     teardown(w);
 }
-static void blob__every_loss_replicated(void **s) { (void)s; run("replicated-3", 3, losses_task); }
-static void blob__every_loss_ec(void **s) { (void)s; run("ec-4-2", 6, losses_task); }
 
 /* Devices that leave while a blob is written. */
 static void midway_task(void *arg)
@@ -184,10 +168,6 @@ static void midway_task(void *arg)
     }
     teardown(w);
 }
-static void blob__devices_lost_midway_replicated(void **s) { (void)s; run("replicated-3", 3, midway_task); }
-static void blob__devices_lost_midway_handoff(void **s) { (void)s; run("replicated-3", 5, midway_task); }
-static void blob__devices_lost_midway_ec(void **s) { (void)s; run("ec-2-1", 3, midway_task); }
-static void blob__devices_lost_midway_ec_handoff(void **s) { (void)s; run("ec-4-2", 8, midway_task); }
 
 /* Devices that fail, or are full, and are not known to: what is still here goes elsewhere, all of it. */
 static void moved_task(void *arg)
@@ -221,8 +201,6 @@ static void moved_task(void *arg)
     }
     teardown(w);
 }
-static void blob__fragments_go_elsewhere_replicated(void **s) { (void)s; run("replicated-3", 5, moved_task); }
-static void blob__fragments_go_elsewhere_ec(void **s) { (void)s; run("ec-4-2", 8, moved_task); }
 
 /* A device that hangs costs each read a moment, and never more because of those before. */
 static void hanging_task(void *arg)
@@ -243,8 +221,6 @@ static void hanging_task(void *arg)
     w->t->slow[0] = '\0';
     teardown(w);
 }
-static void blob__a_hanging_device_is_read_around_replicated(void **s) { (void)s; run("replicated-3", 3, hanging_task); }
-static void blob__a_hanging_device_is_read_around_ec(void **s) { (void)s; run("ec-4-2", 6, hanging_task); }
 
 /* Once it is known to be slow, a device is neither asked nor given anything, unless there are too few others. */
 static void slow_task(void *arg)
@@ -284,9 +260,6 @@ static void slow_task(void *arg)
     paces_unref(paces);
     teardown(w);
 }
-static void blob__slow_device_is_avoided_replicated(void **s) { (void)s; run("replicated-3", 5, slow_task); }
-static void blob__slow_device_is_avoided_ec(void **s) { (void)s; run("ec-4-2", 8, slow_task); }
-static void blob__slow_device_is_written_when_it_must_ec(void **s) { (void)s; run("ec-4-2", 6, slow_task); }
 
 /* Rot in one fragment: its device leaves service, the bytes come from the others. */
 static void rot_task(void *arg)
@@ -313,8 +286,6 @@ static void rot_task(void *arg)
     assert_true(counter_value("blob_chunks_quarantined") > quarantined);
     teardown(w);
 }
-static void blob__rot_is_read_around_replicated(void **s) { (void)s; run("replicated-3", 3, rot_task); }
-static void blob__rot_is_read_around_ec(void **s) { (void)s; run("ec-4-2", 6, rot_task); }
 
 /* A writer that goes away leaves nothing that counts as stored. */
 static void abandoned_task(void *arg)
@@ -345,7 +316,6 @@ static void abandoned_task(void *arg)
     }
     teardown(w);
 }
-static void blob__abandoned_leaves_nothing(void **s) { (void)s; run("replicated-3", 3, abandoned_task); }
 
 /* The deletion of a failed try can arrive after the next try. Here the failed one simply comes last. */
 static void retried_task(void *arg)
@@ -380,7 +350,6 @@ static void retried_task(void *arg)
     buf_unref(buf);
     teardown(w);
 }
-static void blob__a_failed_try_deletes_nothing_of_a_given_id(void **s) { (void)s; run("replicated-3", 3, retried_task); }
 
 static void full_task(void *arg)
 {
@@ -397,7 +366,6 @@ static void full_task(void *arg)
     assert_int_equal(get(w, e, n, 0, 100000), 0);
     teardown(w);
 }
-static void blob__full_is_told_and_reads_go_on(void **s) { (void)s; run("ec-2-1", 3, full_task); }
 
 /* A virtual disk retries an outage without end, so a lack of space must never look like one. */
 static void partly_full_task(void *arg)
@@ -423,37 +391,35 @@ static void partly_full_task(void *arg)
     assert_int_equal(put(w, 1000, 0, NULL, NULL), -E_UNAVAILABLE);
     teardown(w);
 }
-static void blob__full_zones_are_no_outage_replicated(void **s) { (void)s; run("replicated-3", 6, partly_full_task); }
-static void blob__full_zones_are_no_outage_ec(void **s) { (void)s; run("ec-4-2", 6, partly_full_task); }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(blob__edge_sizes_replicated),
-        cmocka_unit_test(blob__edge_sizes_one_copy),
-        cmocka_unit_test(blob__edge_sizes_ec_4_2),
-        cmocka_unit_test(blob__edge_sizes_ec_3_1),
-        cmocka_unit_test(blob__longer_than_one_blob),
-        cmocka_unit_test(blob__full_zones_are_no_outage_replicated),
-        cmocka_unit_test(blob__full_zones_are_no_outage_ec),
-        cmocka_unit_test(blob__every_loss_replicated),
-        cmocka_unit_test(blob__every_loss_ec),
-        cmocka_unit_test(blob__devices_lost_midway_replicated),
-        cmocka_unit_test(blob__devices_lost_midway_handoff),
-        cmocka_unit_test(blob__devices_lost_midway_ec),
-        cmocka_unit_test(blob__devices_lost_midway_ec_handoff),
-        cmocka_unit_test(blob__fragments_go_elsewhere_replicated),
-        cmocka_unit_test(blob__fragments_go_elsewhere_ec),
-        cmocka_unit_test(blob__a_hanging_device_is_read_around_replicated),
-        cmocka_unit_test(blob__a_hanging_device_is_read_around_ec),
-        cmocka_unit_test(blob__slow_device_is_avoided_replicated),
-        cmocka_unit_test(blob__slow_device_is_avoided_ec),
-        cmocka_unit_test(blob__slow_device_is_written_when_it_must_ec),
-        cmocka_unit_test(blob__rot_is_read_around_replicated),
-        cmocka_unit_test(blob__rot_is_read_around_ec),
-        cmocka_unit_test(blob__abandoned_leaves_nothing),
-        cmocka_unit_test(blob__a_failed_try_deletes_nothing_of_a_given_id),
-        cmocka_unit_test(blob__full_is_told_and_reads_go_on),
+        NAMED_WORLD_CASE(blob__edge_sizes_replicated, edges_task, "replicated-3", 4),
+        NAMED_WORLD_CASE(blob__edge_sizes_one_copy, edges_task, "replicated-1", 2),
+        NAMED_WORLD_CASE(blob__edge_sizes_ec_4_2, edges_task, "ec-4-2", 6),
+        NAMED_WORLD_CASE(blob__edge_sizes_ec_3_1, edges_task, "ec-3-1", 5),
+        NAMED_WORLD_CASE(blob__longer_than_one_blob, many_task, "replicated-2", 2),
+        NAMED_WORLD_CASE(blob__full_zones_are_no_outage_replicated, partly_full_task, "replicated-3", 6),
+        NAMED_WORLD_CASE(blob__full_zones_are_no_outage_ec, partly_full_task, "ec-4-2", 6),
+        NAMED_WORLD_CASE(blob__every_loss_replicated, losses_task, "replicated-3", 3),
+        NAMED_WORLD_CASE(blob__every_loss_ec, losses_task, "ec-4-2", 6),
+        NAMED_WORLD_CASE(blob__devices_lost_midway_replicated, midway_task, "replicated-3", 3),
+        NAMED_WORLD_CASE(blob__devices_lost_midway_handoff, midway_task, "replicated-3", 5),
+        NAMED_WORLD_CASE(blob__devices_lost_midway_ec, midway_task, "ec-2-1", 3),
+        NAMED_WORLD_CASE(blob__devices_lost_midway_ec_handoff, midway_task, "ec-4-2", 8),
+        NAMED_WORLD_CASE(blob__fragments_go_elsewhere_replicated, moved_task, "replicated-3", 5),
+        NAMED_WORLD_CASE(blob__fragments_go_elsewhere_ec, moved_task, "ec-4-2", 8),
+        NAMED_WORLD_CASE(blob__a_hanging_device_is_read_around_replicated, hanging_task, "replicated-3", 3),
+        NAMED_WORLD_CASE(blob__a_hanging_device_is_read_around_ec, hanging_task, "ec-4-2", 6),
+        NAMED_WORLD_CASE(blob__slow_device_is_avoided_replicated, slow_task, "replicated-3", 5),
+        NAMED_WORLD_CASE(blob__slow_device_is_avoided_ec, slow_task, "ec-4-2", 8),
+        NAMED_WORLD_CASE(blob__slow_device_is_written_when_it_must_ec, slow_task, "ec-4-2", 6),
+        NAMED_WORLD_CASE(blob__rot_is_read_around_replicated, rot_task, "replicated-3", 3),
+        NAMED_WORLD_CASE(blob__rot_is_read_around_ec, rot_task, "ec-4-2", 6),
+        NAMED_WORLD_CASE(blob__abandoned_leaves_nothing, abandoned_task, "replicated-3", 3),
+        NAMED_WORLD_CASE(blob__a_failed_try_deletes_nothing_of_a_given_id, retried_task, "replicated-3", 3),
+        NAMED_WORLD_CASE(blob__full_is_told_and_reads_go_on, full_task, "ec-2-1", 3),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

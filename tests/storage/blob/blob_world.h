@@ -229,4 +229,23 @@ WAITS static inline int get(struct world *w, Rs__Extent **extents, size_t count,
     return rc;
 }
 
+struct world_case {
+    task_fn test; /* Its argument is the world. */
+    const char *policy;
+    uint32_t devices;
+};
+
+static inline void world_case_run(void **state)
+{
+    const struct world_case *one = *state;
+    struct world w = {.t = test_env_new(), .name = one->policy, .devices = one->devices};
+
+    test_env_run(w.t, one->test, &w);
+    test_env_free(w.t);
+}
+
+#define NAMED_WORLD_CASE(name, test, policy, devices)                                                        \
+    ((struct CMUnitTest){#name, world_case_run, NULL, NULL, &(struct world_case){test, policy, devices}})
+#define WORLD_CASE(test, policy, devices) NAMED_WORLD_CASE(test, test, policy, devices)
+
 #endif

@@ -117,11 +117,12 @@ static void lose_all(struct fixture *f, uint16_t device)
         assert_int_equal(blob_store_delete(f->w.device[device]->blobs, f->stored[i].extent[0]->blob.data, &chunks), 0);
 }
 
-static void run(const char *name, uint32_t devices, void (*fn)(void *))
+static void run(void **state)
 {
-    struct fixture f = { .w = { .t = test_env_new(), .name = name, .devices = devices } };
+    const struct world_case *one = *state;
+    struct fixture f = { .w = { .t = test_env_new(), .name = one->policy, .devices = one->devices } };
 
-    test_env_run(f.w.t, fn, &f);
+    test_env_run(f.w.t, one->test, &f);
     test_env_free(f.w.t);
 }
 
@@ -149,8 +150,6 @@ static void lost_task(void *arg)
     assert_int_equal(counter_value("mend_bytes"), written);   /* It is quiet. */
     finish(f);
 }
-static void mend__rebuilds_lost_copies(void **s) { (void)s; run("replicated-3", 5, lost_task); }
-static void mend__rebuilds_lost_fragments(void **s) { (void)s; run("ec-4-2", 7, lost_task); }
 
 /* A writer passes over a slow device. Its copies get there afterwards, and leave their stand-ins. */
 static void slow_task(void *arg)
@@ -171,7 +170,6 @@ static void slow_task(void *arg)
     read_all(f);
     finish(f);
 }
-static void mend__brings_home_what_avoided_a_slow_device(void **s) { (void)s; run("replicated-3", 5, slow_task); }
 
 static void unnamed_task(void *arg)
 {
@@ -191,7 +189,6 @@ static void unnamed_task(void *arg)
     check_places(f);
     finish(f);
 }
-static void mend__leaves_alone_what_no_row_names(void **s) { (void)s; run("ec-2-1", 4, unnamed_task); }
 
 /* A device waits for another one to mend a blob, which turns out to be garbage. Its walk, and so a ring, must not wait on. */
 static void doubt_task(void *arg)
@@ -218,7 +215,6 @@ static void doubt_task(void *arg)
     f->mend->count = f->w.devices;
     finish(f);
 }
-static void mend__nobody_waits_for_garbage_to_be_mended(void **s) { (void)s; run("replicated-3", 3, doubt_task); }
 
 /* --- Misplaced. --- */
 
@@ -239,8 +235,6 @@ static void handoff_task(void *arg)
     read_all(f);
     finish(f);
 }
-static void mend__handoffs_go_home_replicated(void **s) { (void)s; run("replicated-3", 5, handoff_task); }
-static void mend__handoffs_go_home_ec(void **s) { (void)s; run("ec-4-2", 8, handoff_task); }
 
 /* Too few devices for a fragment each. 'seen': the writer knows which are out. */
 static void write_degraded(struct fixture *f, uint32_t out, bool seen)
@@ -291,9 +285,6 @@ static void degraded_task(void *arg)
     assert_int_equal(put(w, 70000, 0, &refused.extent, &refused.count), -E_UNAVAILABLE);
     finish(f);
 }
-static void mend__completes_degraded_writes_ec_4_2(void **s) { (void)s; run("ec-4-2", 6, degraded_task); }
-static void mend__completes_degraded_writes_ec_2_1(void **s) { (void)s; run("ec-2-1", 3, degraded_task); }
-static void mend__completes_degraded_writes_ec_5_3(void **s) { (void)s; run("ec-5-3", 8, degraded_task); }
 
 /* Each fragment is to move to the next device: 'joining' as a ring in motion, or all at once. */
 static struct ring *next_ring(struct world *w, uint64_t epoch, uint32_t from, uint32_t by, bool joining)
@@ -348,8 +339,6 @@ static void moving_task(void *arg)
     read_all(f);
     finish(f);
 }
-static void mend__follows_a_moving_ring_replicated(void **s) { (void)s; run("replicated-3", 6, moving_task); }
-static void mend__follows_a_moving_ring_ec(void **s) { (void)s; run("ec-4-2", 8, moving_task); }
 
 /* Everything belongs elsewhere at once, three times, and nobody had time between. */
 static void jump_task(void *arg)
@@ -368,8 +357,6 @@ static void jump_task(void *arg)
     read_all(f);
     finish(f);
 }
-static void mend__follows_rings_that_jump_replicated(void **s) { (void)s; run("replicated-3", 8, jump_task); }
-static void mend__follows_rings_that_jump_ec(void **s) { (void)s; run("ec-3-2", 8, jump_task); }
 
 /* --- What must not be dropped. --- */
 
@@ -411,26 +398,27 @@ static void keeps_task(void *arg)
     check_places(f);
     finish(f);
 }
-static void mend__drops_nothing_without_proof(void **s) { (void)s; run("replicated-3", 7, keeps_task); }
+
+#define CASE(name, ...) { #name, run, NULL, NULL, &(struct world_case) { __VA_ARGS__ } }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(mend__rebuilds_lost_copies),
-        cmocka_unit_test(mend__rebuilds_lost_fragments),
-        cmocka_unit_test(mend__brings_home_what_avoided_a_slow_device),
-        cmocka_unit_test(mend__leaves_alone_what_no_row_names),
-        cmocka_unit_test(mend__nobody_waits_for_garbage_to_be_mended),
-        cmocka_unit_test(mend__handoffs_go_home_replicated),
-        cmocka_unit_test(mend__handoffs_go_home_ec),
-        cmocka_unit_test(mend__completes_degraded_writes_ec_4_2),
-        cmocka_unit_test(mend__completes_degraded_writes_ec_2_1),
-        cmocka_unit_test(mend__completes_degraded_writes_ec_5_3),
-        cmocka_unit_test(mend__follows_a_moving_ring_replicated),
-        cmocka_unit_test(mend__follows_a_moving_ring_ec),
-        cmocka_unit_test(mend__follows_rings_that_jump_replicated),
-        cmocka_unit_test(mend__follows_rings_that_jump_ec),
-        cmocka_unit_test(mend__drops_nothing_without_proof),
+        CASE(mend__rebuilds_lost_copies, lost_task, "replicated-3", 5),
+        CASE(mend__rebuilds_lost_fragments, lost_task, "ec-4-2", 7),
+        CASE(mend__brings_home_what_avoided_a_slow_device, slow_task, "replicated-3", 5),
+        CASE(mend__leaves_alone_what_no_row_names, unnamed_task, "ec-2-1", 4),
+        CASE(mend__nobody_waits_for_garbage_to_be_mended, doubt_task, "replicated-3", 3),
+        CASE(mend__handoffs_go_home_replicated, handoff_task, "replicated-3", 5),
+        CASE(mend__handoffs_go_home_ec, handoff_task, "ec-4-2", 8),
+        CASE(mend__completes_degraded_writes_ec_4_2, degraded_task, "ec-4-2", 6),
+        CASE(mend__completes_degraded_writes_ec_2_1, degraded_task, "ec-2-1", 3),
+        CASE(mend__completes_degraded_writes_ec_5_3, degraded_task, "ec-5-3", 8),
+        CASE(mend__follows_a_moving_ring_replicated, moving_task, "replicated-3", 6),
+        CASE(mend__follows_a_moving_ring_ec, moving_task, "ec-4-2", 8),
+        CASE(mend__follows_rings_that_jump_replicated, jump_task, "replicated-3", 8),
+        CASE(mend__follows_rings_that_jump_ec, jump_task, "ec-3-2", 8),
+        CASE(mend__drops_nothing_without_proof, keeps_task, "replicated-3", 7),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

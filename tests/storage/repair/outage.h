@@ -101,22 +101,4 @@ static inline int64_t outage_repaired(void)
     return counter_value("mend_fragments_copied") + counter_value("mend_fragments_rebuilt");
 }
 
-struct world_case {
-    task_fn test; /* Its argument is the world. */
-    const char *policy;
-    uint32_t devices;
-};
-
-static inline void world_case_run(void **state)
-{
-    const struct world_case *one = *state;
-    struct world w = {.t = test_env_new(), .name = one->policy, .devices = one->devices};
-
-    test_env_run(w.t, one->test, &w);
-    test_env_free(w.t);
-}
-
-#define WORLD_CASE(test, policy, devices)                                                                    \
-    ((struct CMUnitTest){#test, world_case_run, NULL, NULL, &(struct world_case){test, policy, devices}})
-
 #endif

@@ -137,19 +137,6 @@ static void limit_task(void *arg)
     teardown(w);
 }
 
-static void run(const char *name, uint32_t devices, void (*fn)(void *))
-{
-    struct world w = { .t = test_env_new(), .name = name, .devices = devices };
-
-    test_env_run(w.t, fn, &w);
-    test_env_free(w.t);
-}
-
-static void scrub__finds_rot_that_mending_heals_replicated(void **s) { (void)s; run("replicated-3", 4, rot_task); }
-static void scrub__finds_rot_that_mending_heals_ec(void **s) { (void)s; run("ec-4-2", 6, rot_task); }
-static void scrub__goes_on_after_a_restart(void **s) { (void)s; run("replicated-1", 1, restart_task); }
-static void scrub__its_sleep_and_estimate_follow_the_limit(void **s) { (void)s; run("replicated-1", 1, limit_task); }
-
 /* --- Rows. --- */
 
 static void write_rows(struct world *w, const struct shard *shard, uint32_t count)
@@ -212,16 +199,15 @@ static void rows_task(void *arg)
     scrub_free(scrub);
     teardown(w);
 }
-static void scrub__finds_damaged_rows(void **s) { (void)s; run("replicated-3", 3, rows_task); }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(scrub__finds_rot_that_mending_heals_replicated),
-        cmocka_unit_test(scrub__finds_rot_that_mending_heals_ec),
-        cmocka_unit_test(scrub__finds_damaged_rows),
-        cmocka_unit_test(scrub__goes_on_after_a_restart),
-        cmocka_unit_test(scrub__its_sleep_and_estimate_follow_the_limit),
+        NAMED_WORLD_CASE(scrub__finds_rot_that_mending_heals_replicated, rot_task, "replicated-3", 4),
+        NAMED_WORLD_CASE(scrub__finds_rot_that_mending_heals_ec, rot_task, "ec-4-2", 6),
+        NAMED_WORLD_CASE(scrub__finds_damaged_rows, rows_task, "replicated-3", 3),
+        NAMED_WORLD_CASE(scrub__goes_on_after_a_restart, restart_task, "replicated-1", 1),
+        NAMED_WORLD_CASE(scrub__its_sleep_and_estimate_follow_the_limit, limit_task, "replicated-1", 1),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

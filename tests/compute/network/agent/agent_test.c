@@ -20,6 +20,7 @@
 #include "compute/network/agent/space.h"
 #include "compute/network/claim_secret.h"
 #include "tests/compute/network/agent/records.h"
+#include "tests/lib/tree.h"
 
 struct fixture {
     struct env           *env;
@@ -502,7 +503,6 @@ static void work(struct env *env, void *arg)
 {
     struct fixture f = { .env = env };
     struct error   err = { 0 };
-    char           command[128];
 
     snprintf(f.dir, sizeof f.dir, "/tmp/agent_test.XXXXXX");
     assert_non_null(mkdtemp(f.dir));
@@ -521,8 +521,7 @@ static void work(struct env *env, void *arg)
     mirror_done(f.mirror);
     control_close(f.control);
     free(f.neutron);
-    snprintf(command, sizeof command, "rm -rf %s", f.dir);
-    assert_int_equal(system(command), 0);
+    test_remove_tree(f.dir);
 }
 
 static void run_in_loop(void **state)

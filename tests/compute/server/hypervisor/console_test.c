@@ -1,6 +1,5 @@
 /* Logs of consoles: the end is kept and told by lines, what is older gives its space back, and who writes notices nothing. */
 #include <fcntl.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -9,6 +8,7 @@
 #include "base/env_kernel.h"
 #include "compute/server/hypervisor/private.h"
 #include "tests/lib/test.h"
+#include "tests/lib/tree.h"
 
 #define ID "4d8aa443-fd75-4c36-b2cc-878c3e12f1ca"
 enum { LINE = 64 };
@@ -84,19 +84,13 @@ static void checks(struct env *env, void *arg)
     arena_done(&arena);
 }
 
-static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *at)
-{
-    (void)st, (void)type, (void)at;
-    return remove(path);
-}
-
 static void console__keeps_its_end(void **state)
 {
     (void)state;
     snprintf(h.directory, sizeof h.directory, "/tmp/rs-console-XXXXXX");
     assert_non_null(mkdtemp(h.directory));
     assert_int_equal(kernel_main(NULL, checks, NULL), 0);
-    nftw(h.directory, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+    test_remove_tree(h.directory);
 }
 
 int main(void)

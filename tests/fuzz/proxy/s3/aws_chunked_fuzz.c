@@ -8,27 +8,9 @@
 #include <string.h>
 
 #include "proxy/s3/body.h"
+#include "tests/proxy/s3/pieces.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-struct pieces {
-    struct slice bytes;
-    size_t       at, step;
-};
-
-static int pieces_read(void *ctx, void *data, size_t capacity, size_t *ret_size)
-{
-    struct pieces *p = ctx;
-    size_t         n = p->bytes.size - p->at;
-
-    n = n < p->step ? n : p->step;
-    n = n < capacity ? n : capacity;
-    if (n)
-        memcpy(data, p->bytes.data + p->at, n);
-    p->at += n;
-    *ret_size = n;
-    return 0;
-}
 
 struct result {
     int     rc;
@@ -44,7 +26,7 @@ static struct result run(struct slice raw, enum s3_payload payload, const char *
     };
     struct http_request rq = { .headers = headers, .header_count = 1 + (raw.size % 2), .chunked = true };
     struct s3_auth      auth = { .payload = payload, .timestamp = SLICE("20130524T000000Z"), .scope = SLICE("s") };
-    struct pieces       pieces = { raw, 0, step };
+    struct pieces       pieces = { raw, 0, step, 0 };
     struct result       result = { 0 };
     struct error        err = { 0 };
     struct s3_body      body;

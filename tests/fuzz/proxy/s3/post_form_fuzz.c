@@ -10,27 +10,9 @@
 #include <openssl/sha.h>
 
 #include "proxy/aws/postform.h"
+#include "tests/proxy/s3/pieces.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-struct pieces {
-    struct slice bytes;
-    size_t       at, step;
-};
-
-static int pieces_read(void *ctx, void *data, size_t capacity, size_t *ret_size)
-{
-    struct pieces *p = ctx;
-    size_t         n = p->bytes.size - p->at;
-
-    n = n < p->step ? n : p->step;
-    n = n < capacity ? n : capacity;
-    if (n)
-        memcpy(data, p->bytes.data + p->at, n);
-    p->at += n;
-    *ret_size = n;
-    return 0;
-}
 
 struct result {
     int      rc, file_rc;
@@ -65,7 +47,7 @@ static struct result run(struct slice raw, size_t step, size_t room, bool many)
 {
     struct http_header  header = { SLICE("Content-Type"), SLICE("multipart/form-data; boundary=B") };
     struct http_request rq = { .headers = &header, .header_count = 1 };
-    struct pieces       pieces = { raw, 0, step };
+    struct pieces       pieces = { raw, 0, step, 0 };
     struct result       result = { 0 };
     struct error        err = { 0 };
     struct s3_form      form;

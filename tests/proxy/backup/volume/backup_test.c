@@ -8,6 +8,7 @@
 #include "proxy/backup/volume/private.h"
 #include "proxy/object/service.h"
 #include "proxy/backup/target/turn.h"
+#include "tests/lib/cases.h"
 #include "tests/lib/disk_cluster.h"
 
 enum { MIB = 1024 * 1024 };
@@ -29,14 +30,6 @@ static const struct ring *index_ring(void *ctx, uint8_t replicas)
 {
     (void)replicas;   /* One ring of three does for all. */
     return ((struct disk_cluster *)ctx)->rows->ring;
-}
-
-static struct disk_id id_of(uint8_t n)
-{
-    struct disk_id id;
-
-    memset(id.bytes, n, sizeof id.bytes);
-    return id;
 }
 
 static void start(struct fixture *x, struct disk_cluster *f, uint64_t size)
@@ -221,12 +214,6 @@ static void full(struct disk_cluster *f)
     end(&x);
 }
 
-static void backup__full_one_is_restored_and_deleted(void **state)
-{
-    (void)state;
-    disk_cluster_run(full);
-}
-
 static void scattered(struct disk_cluster *f)
 {
     enum { SIZE = 8 * MIB, WRITES = 500 };
@@ -244,12 +231,6 @@ static void scattered(struct disk_cluster *f)
     assert_in_range(reads, 1, 4 * SIZE / MIB);
     check(&x, 1);
     end(&x);
-}
-
-static void backup__reads_a_scattered_disk_by_segments(void **state)
-{
-    (void)state;
-    disk_cluster_run(scattered);
 }
 
 static void chain(struct disk_cluster *f)
@@ -296,12 +277,6 @@ static void chain(struct disk_cluster *f)
     place = place_of(&x, 4);
     assert_int_equal(backup_restore(&x.b, &place, SLICE_NONE, NULL, NULL, NULL), -ENOENT);
     end(&x);
-}
-
-static void backup__incremental_ones_have_what_changed(void **state)
-{
-    (void)state;
-    disk_cluster_run(chain);
 }
 
 static const uint8_t series_key[BACKUP_KEY_BYTES] = { 1, 2, 3 };
@@ -402,12 +377,6 @@ static void unwanted(struct disk_cluster *f)
     end(&x);
 }
 
-static void backup__stops_within_a_slow_part(void **state)
-{
-    (void)state;
-    disk_cluster_run(unwanted);
-}
-
 static uint32_t pauses_seen;
 
 /* Keeps its turn until the job under test has paused. */
@@ -451,12 +420,6 @@ static void paused(struct disk_cluster *f)
     target_turn_end(&turn);
     targets_free(targets);
     end(&x);
-}
-
-static void backup__pauses_for_other_jobs(void **state)
-{
-    (void)state;
-    disk_cluster_run(paused);
 }
 
 /* The object of a part with one byte changed at 'offset' (from its end, when negative). */
@@ -582,12 +545,6 @@ static void random_series(struct disk_cluster *f)
     end(&x);
 }
 
-static void sealed__any_backup_can_be_deleted(void **state)
-{
-    (void)state;
-    disk_cluster_run(random_series);
-}
-
 static void outdated(struct disk_cluster *f)
 {
     struct fixture      x;
@@ -620,12 +577,6 @@ static void outdated(struct disk_cluster *f)
     end(&x);
 }
 
-static void sealed__outdated_space_is_freed(void **state)
-{
-    (void)state;
-    disk_cluster_run(outdated);
-}
-
 static void rewritten_alike(struct disk_cluster *f)
 {
     struct fixture  x;
@@ -646,12 +597,6 @@ static void rewritten_alike(struct disk_cluster *f)
     assert_in_range(x.made.stored_bytes, 4096, 2 * 4096 - 1);
     check(&x, 2);
     end(&x);
-}
-
-static void sealed__reads_changed_blocks_and_sends_no_moved_ones(void **state)
-{
-    (void)state;
-    disk_cluster_run(rewritten_alike);
 }
 
 /* Every backup adds data that never changes, so none is ever outdated. */
@@ -685,16 +630,16 @@ static void sealed__chain_never_fills(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(backup__full_one_is_restored_and_deleted),
-        cmocka_unit_test(backup__reads_a_scattered_disk_by_segments),
-        cmocka_unit_test(backup__incremental_ones_have_what_changed),
+        TEST_CASE("backup__full_one_is_restored_and_deleted", .on_disks = full),
+        TEST_CASE("backup__reads_a_scattered_disk_by_segments", .on_disks = scattered),
+        TEST_CASE("backup__incremental_ones_have_what_changed", .on_disks = chain),
         cmocka_unit_test(backup__goes_on_where_it_was_ended),
-        cmocka_unit_test(backup__stops_within_a_slow_part),
-        cmocka_unit_test(backup__pauses_for_other_jobs),
+        TEST_CASE("backup__stops_within_a_slow_part", .on_disks = unwanted),
+        TEST_CASE("backup__pauses_for_other_jobs", .on_disks = paused),
         cmocka_unit_test(backup__damage_is_found),
-        cmocka_unit_test(sealed__any_backup_can_be_deleted),
-        cmocka_unit_test(sealed__outdated_space_is_freed),
-        cmocka_unit_test(sealed__reads_changed_blocks_and_sends_no_moved_ones),
+        TEST_CASE("sealed__any_backup_can_be_deleted", .on_disks = random_series),
+        TEST_CASE("sealed__outdated_space_is_freed", .on_disks = outdated),
+        TEST_CASE("sealed__reads_changed_blocks_and_sends_no_moved_ones", .on_disks = rewritten_alike),
         cmocka_unit_test(sealed__chain_never_fills),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -5,6 +5,7 @@
 #include "base/env_kernel.h"
 #include "proxy/block/api/message.h"
 #include "tests/lib/test.h"
+#include "tests/lib/tree.h"
 
 static void follow(void *arg) { mirror_follow(arg); }
 
@@ -51,7 +52,7 @@ static void run(struct env *env, void *arg)
     struct control    *control;
     struct mirror      mirror;
     struct task_group  tasks;
-    char               dir[] = "/tmp/message_test.XXXXXX", command[64];
+    char               dir[] = "/tmp/message_test.XXXXXX";
 
     (void)arg;
     for (int i = 0; i < CINDER_KINDS; i++)
@@ -66,8 +67,7 @@ static void run(struct env *env, void *arg)
     task_group_close(&tasks);
     mirror_done(&mirror);
     control_close(control);
-    snprintf(command, sizeof command, "rm -rf %s", dir);
-    assert_int_equal(system(command), 0);
+    test_remove_tree(dir);
 }
 
 static void message__oldest_makes_room(void **state)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/rng.h"
+#include "tests/lib/cases.h"
 #include "tests/lib/disk_cluster.h"
 
 enum { MIB = 1024 * 1024, SIZE = 64 * MIB, BLOCKS = SIZE / BLOCK_BYTES };
@@ -16,14 +17,6 @@ struct fixture {
     uint8_t              changed[BLOCKS];   /* Since which snapshot, by bits: 1 << n. */
     uint8_t              data[BLOCKS];      /* Bit n: it had some in that snapshot; bit 7: it has now. */
 };
-
-static struct disk_id id_of(uint8_t n)
-{
-    struct disk_id id;
-
-    memset(id.bytes, n, sizeof id.bytes);
-    return id;
-}
 
 static void reopen(struct fixture *x)
 {
@@ -140,14 +133,8 @@ static void changes(struct disk_cluster *f)
     free(x);
 }
 
-static void extents__since_a_snapshot_have_what_changed(void **state)
-{
-    (void)state;
-    disk_cluster_run(changes);
-}
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(extents__since_a_snapshot_have_what_changed) };
+    const struct CMUnitTest tests[] = { TEST_CASE("extents__since_a_snapshot_have_what_changed", .on_disks = changes) };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

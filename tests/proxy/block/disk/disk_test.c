@@ -11,6 +11,7 @@
 #include "storage/blob/blob_store.h"
 #include "tests/lib/disk_model.h"
 #include "proxy/block/disk/usage.h"
+#include "tests/lib/cases.h"
 
 /* --- The simplest. --- */
 
@@ -34,12 +35,6 @@ static void written(struct disk_cluster *f)
     model_end(&m);
 }
 
-static void disk__write_is_read_after_kill_and_close(void **state)
-{
-    (void)state;
-    disk_cluster_run(written);
-}
-
 /* What a writer wrote into a segment that was begun while he recovered is found by the next one. */
 static void killed_twice(struct disk_cluster *f)
 {
@@ -54,12 +49,6 @@ static void killed_twice(struct disk_cluster *f)
     model_open(&m);
     model_check_all(&m);
     model_end(&m);
-}
-
-static void disk__large_write_survives_kills_before_and_after(void **state)
-{
-    (void)state;
-    disk_cluster_run(killed_twice);
 }
 
 /* --- Everything at random. --- */
@@ -122,18 +111,6 @@ static void random_fragments(struct disk_cluster *f)
 static void random_compressed(struct disk_cluster *f)
 {
     at_random(f, 1 | COMPRESSED);
-}
-
-static void disk__random_changes_like_a_plain_array(void **state)
-{
-    (void)state;
-    disk_cluster_run(random_copies);
-}
-
-static void disk__the_same_on_an_erasure_code(void **state)
-{
-    (void)state;
-    disk_cluster_run(random_fragments);
 }
 
 static void disk__the_same_compressed(void **state)
@@ -217,12 +194,6 @@ static void overwritten(struct disk_cluster *f)
     model_end(&m);
 }
 
-static void disk__what_was_overwritten_takes_no_space(void **state)
-{
-    (void)state;
-    disk_cluster_run(overwritten);
-}
-
 /* Small limits, so that the cleaner works all the time. */
 static void cleaned(struct disk_cluster *f)
 {
@@ -250,12 +221,6 @@ static void cleaned(struct disk_cluster *f)
     }
     assert_true(counter_value("disk_segments_cleared") > cleared + 20);
     assert_true(counter_value("disk_blocks_bundled") > moved + 100);
-}
-
-static void disk__cleaning_moves_what_lives(void **state)
-{
-    (void)state;
-    disk_cluster_run(cleaned);
 }
 
 /* Neither a checkpoint nor cleaning is due by the limits that hold under load. */
@@ -289,12 +254,6 @@ static void settled(struct disk_cluster *f)
     model_open(&m);
     model_check_all(&m);
     model_end(&m);
-}
-
-static void disk__garbage_goes_when_it_rests_or_closes(void **state)
-{
-    (void)state;
-    disk_cluster_run(settled);
 }
 
 /* --- Devices that are lost. --- */
@@ -348,12 +307,6 @@ static void third_journal(struct disk_cluster *f)
     model_open(&m);
     model_check_all(&m);
     model_end(&m);
-}
-
-static void disk__has_three_journals_again_when_it_can(void **state)
-{
-    (void)state;
-    disk_cluster_run(third_journal);
 }
 
 /* The rows' ring of a later epoch, in which a device has no share. */
@@ -417,12 +370,6 @@ static void empty_a_device(struct disk_cluster *f)
     ring_unref(later);
 }
 
-static void disk__journals_leave_a_device_that_is_to_be_empty(void **state)
-{
-    (void)state;
-    disk_cluster_run(empty_a_device);
-}
-
 static void disk__goes_on_while_two_devices_are_lost(void **state)
 {
     int64_t degraded = counter_value("blob_writes_degraded"), replaced = counter_value("disk_journals_replaced");
@@ -434,14 +381,6 @@ static void disk__goes_on_while_two_devices_are_lost(void **state)
 }
 
 /* --- Snapshots and what is made of them. --- */
-
-static struct disk_id id_of(uint8_t n)
-{
-    struct disk_id id;
-
-    memset(id.bytes, n, sizeof id.bytes);
-    return id;
-}
 
 static void snapshot(struct model *m, uint8_t n)
 {
@@ -544,12 +483,6 @@ static void early_index(struct disk_cluster *f)
     model_end(&m);
 }
 
-static void disk__an_index_without_its_group_is_repaired(void **state)
-{
-    (void)state;
-    disk_cluster_run(early_index);
-}
-
 static void migrations(struct disk_cluster *f)
 {
     struct model m, child;
@@ -573,12 +506,6 @@ static void migrations(struct disk_cluster *f)
     }
     model_end(&child);
     model_end(&m);
-}
-
-static void migration__leaves_nothing_under_the_old_policy(void **state)
-{
-    (void)state;
-    disk_cluster_run(migrations);
 }
 
 static void snapshots(struct disk_cluster *f)
@@ -640,12 +567,6 @@ static void snapshots(struct disk_cluster *f)
     assert_int_equal(disk_delete(f->service, &one.id, f->soon, NULL), 0);
 }
 
-static void snapshot__is_what_was_there_for_clones_and_reverts(void **state)
-{
-    (void)state;
-    disk_cluster_run(snapshots);
-}
-
 /* A map without a single node has a checkpoint, too. */
 static void nothing_written(struct disk_cluster *f)
 {
@@ -659,12 +580,6 @@ static void nothing_written(struct disk_cluster *f)
     model_check_all(&one);
     model_end(&one);
     model_end(&m);
-}
-
-static void clone__of_an_empty_disk_is_flattened(void **state)
-{
-    (void)state;
-    disk_cluster_run(nothing_written);
 }
 
 /* Seed 1000899 of the scenario "disks": the clone was written anew while a snapshot of what it had been was on its way. */
@@ -695,12 +610,6 @@ static void hold_and_parent(struct disk_cluster *f)
     model_end(&one);
 }
 
-static void clone__keeps_its_parent_for_a_snapshot_on_its_way(void **state)
-{
-    (void)state;
-    disk_cluster_run(hold_and_parent);
-}
-
 static void resized(struct disk_cluster *f)
 {
     struct model     m;
@@ -726,12 +635,6 @@ static void resized(struct disk_cluster *f)
     model_end(&m);
 }
 
-static void disk__grows_while_it_is_open(void **state)
-{
-    (void)state;
-    disk_cluster_run(resized);
-}
-
 /* --- Reading ahead. --- */
 
 static void read_in_order(struct disk_cluster *f)
@@ -753,12 +656,6 @@ static void read_in_order(struct disk_cluster *f)
         model_check(&m, rng_below(&m.rng, 2048) * 4096, 4096);
     assert_in_range(counter_value("disk_blocks_ahead") - ahead, 0, 64);   /* Two may be neighbours. */
     model_end(&m);
-}
-
-static void disk__what_is_read_in_order_is_fetched_ahead(void **state)
-{
-    (void)state;
-    disk_cluster_run(read_in_order);
 }
 
 struct visits {
@@ -834,34 +731,28 @@ static void relocated(struct disk_cluster *f)
     assert_int_equal(forward_read(f->service, &m.id, segment.id, &moved, NULL), -ENOENT);
 }
 
-static void removal__copies_are_read_directly_and_go_with_their_segments(void **state)
-{
-    (void)state;
-    disk_cluster_run(relocated);
-}
-
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(disk__write_is_read_after_kill_and_close),
-        cmocka_unit_test(disk__large_write_survives_kills_before_and_after),
-        cmocka_unit_test(disk__random_changes_like_a_plain_array),
-        cmocka_unit_test(disk__the_same_on_an_erasure_code),
+        TEST_CASE("disk__write_is_read_after_kill_and_close", .on_disks = written),
+        TEST_CASE("disk__large_write_survives_kills_before_and_after", .on_disks = killed_twice),
+        TEST_CASE("disk__random_changes_like_a_plain_array", .on_disks = random_copies),
+        TEST_CASE("disk__the_same_on_an_erasure_code", .on_disks = random_fragments),
         cmocka_unit_test(disk__the_same_compressed),
-        cmocka_unit_test(disk__what_was_overwritten_takes_no_space),
-        cmocka_unit_test(disk__cleaning_moves_what_lives),
-        cmocka_unit_test(disk__garbage_goes_when_it_rests_or_closes),
-        cmocka_unit_test(disk__an_index_without_its_group_is_repaired),
+        TEST_CASE("disk__what_was_overwritten_takes_no_space", .on_disks = overwritten),
+        TEST_CASE("disk__cleaning_moves_what_lives", .on_disks = cleaned),
+        TEST_CASE("disk__garbage_goes_when_it_rests_or_closes", .on_disks = settled),
+        TEST_CASE("disk__an_index_without_its_group_is_repaired", .on_disks = early_index),
         cmocka_unit_test(disk__goes_on_while_two_devices_are_lost),
-        cmocka_unit_test(disk__has_three_journals_again_when_it_can),
-        cmocka_unit_test(disk__journals_leave_a_device_that_is_to_be_empty),
-        cmocka_unit_test(snapshot__is_what_was_there_for_clones_and_reverts),
-        cmocka_unit_test(migration__leaves_nothing_under_the_old_policy),
-        cmocka_unit_test(removal__copies_are_read_directly_and_go_with_their_segments),
-        cmocka_unit_test(clone__of_an_empty_disk_is_flattened),
-        cmocka_unit_test(clone__keeps_its_parent_for_a_snapshot_on_its_way),
-        cmocka_unit_test(disk__grows_while_it_is_open),
-        cmocka_unit_test(disk__what_is_read_in_order_is_fetched_ahead),
+        TEST_CASE("disk__has_three_journals_again_when_it_can", .on_disks = third_journal),
+        TEST_CASE("disk__journals_leave_a_device_that_is_to_be_empty", .on_disks = empty_a_device),
+        TEST_CASE("snapshot__is_what_was_there_for_clones_and_reverts", .on_disks = snapshots),
+        TEST_CASE("migration__leaves_nothing_under_the_old_policy", .on_disks = migrations),
+        TEST_CASE("removal__copies_are_read_directly_and_go_with_their_segments", .on_disks = relocated),
+        TEST_CASE("clone__of_an_empty_disk_is_flattened", .on_disks = nothing_written),
+        TEST_CASE("clone__keeps_its_parent_for_a_snapshot_on_its_way", .on_disks = hold_and_parent),
+        TEST_CASE("disk__grows_while_it_is_open", .on_disks = resized),
+        TEST_CASE("disk__what_is_read_in_order_is_fetched_ahead", .on_disks = read_in_order),
     };
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);   /* A pattern: "disk__*". */
