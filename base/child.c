@@ -17,8 +17,8 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
+#include <uv.h>
 
 enum { LOOK_MS = 100, FILES_MAX = 256, NOT_STARTED = 127, FILTER_MAX = 128 /* BPF instructions. */ };
 
@@ -150,13 +150,6 @@ static int compile_filter(struct sock_fprog *program)
     return size > 0 && size < capacity ? 0 : -ENOTSUP;
 }
 
-static int64_t now_ns(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return t.tv_sec * NS_PER_S + t.tv_nsec;
-}
-
 /* What the child wrote; past the limit it is thrown away. False: it will write no more. */
 static bool take_output(int fd, struct child_end *end, size_t *size)
 {
@@ -174,7 +167,7 @@ static bool take_output(int fd, struct child_end *end, size_t *size)
 /* To its end: the child's status, as waitpid() has it. */
 static int watch(struct job *job, pid_t pid, int fd)
 {
-    int64_t began = now_ns();
+    int64_t began = (int64_t)uv_hrtime();
     size_t  size = 0;
     int     status = 0;
     bool    open = true;
@@ -186,7 +179,7 @@ static int watch(struct job *job, pid_t pid, int fd)
         if (waitpid(pid, &status, WNOHANG) == pid)
             break;
         bool stop = job->child->stop && atomic_load(job->child->stop);
-        if (job->rc == 0 && (stop || now_ns() - began > job->left_ns)) {
+        if (job->rc == 0 && (stop || (int64_t)uv_hrtime() - began > job->left_ns)) {
             job->rc = stop ? -ECANCELED : -ETIMEDOUT;
             kill(pid, SIGKILL);
         }

@@ -4,6 +4,7 @@
 
 #include "base/hex.h"
 #include "base/text.h"
+#include "base/words.h"
 #include "identity/directory_private.h"
 
 enum { SID_BYTES_MAX = 68, RID_BYTES = 4 };
@@ -111,8 +112,8 @@ static int take_user(void *arg, LDAPMessage *entry, const char *dn)
     int64_t changed_s = 0;
     entry_time(&r->link, entry, "modifyTimestamp", &changed_s);
     json_t *user =
-        json_pack("{s:s, s:s, s:s, s:b, s:I}", "name", directory_fold(name), "dn", dn, "email", email,
-                  "enabled", !entry_disabled_by(&r->link, entry), "changed", (json_int_t)changed_s);
+        json_pack("{s:s, s:s, s:s, s:b, s:I}", "name", text_lower(name), "dn", dn, "email", email, "enabled",
+                  !entry_disabled_by(&r->link, entry), "changed", (json_int_t)changed_s);
     if (json_object_set_new(r->users, id, user) != 0 ||
         json_object_set_new_nocheck(r->user_of, directory_dn_key(dn, key), json_string(id)) != 0 ||
         note_primary(r, entry, key) != 0 || note_uids(r, entry, id) != 0)

@@ -25,7 +25,7 @@ static int take_entry(struct pager *p, LDAPMessage *entry)
 
     p->entries++;
     if (entry_value(p->link, entry, "entryUUID", uuid).size == UUID_CHARS &&
-        strspn(directory_fold(uuid), "0123456789abcdef-") == UUID_CHARS &&
+        strspn(text_lower(uuid), "0123456789abcdef-") == UUID_CHARS &&
         json_array_size(p->uuids) < DIRECTORY_ENTRIES_MAX)
         json_array_append_new(p->uuids, json_string(uuid));
     if (dn && strlen(dn) < VALUE_MAX && http_valid_utf8(slice_str(dn)))

@@ -9,7 +9,6 @@
  *
  * A spare server may lag. So a provisional reading changes only known users and removes none, and a contested user stays as it is. */
 #include <assert.h>
-#include <ctype.h>
 #include <stdio.h>
 
 #include "base/counter.h"
@@ -28,13 +27,6 @@ enum {
     LAPSED_MAX = 16, /* Enough to tell whether the directory was repaired. */
     US_PER_S = 1000000
 };
-
-char *directory_fold(char *name)
-{
-    for (char *c = name; *c; c++)
-        *c = (char)tolower((uint8_t)*c);
-    return name;
-}
 
 static int64_t now_us(struct identity *identity)
 {

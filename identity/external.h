@@ -56,7 +56,6 @@ WAITS int directory_fetch(struct identity *identity, const Rs__IdentityDirectory
 
 /* --- directory_sync.c --- */
 enum { DIRECTORY_INTERVAL_S = 60, DIRECTORY_GRACE_S = 285 };
-char *directory_fold(char *name); /* ASCII to lower case, in place: LDAP's names have no case. */
 /* Makes the domain's shadow records those of a snapshot that the operator vouches for, unless the directory's record leaves
  * 'revision'. */
 WAITS int directory_apply(struct identity *identity, const char *domain, uint64_t revision, json_t *snapshot,

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
+#include "base/words.h"
 #include "identity/external.h"
 #include "identity/passcode.h"
 
@@ -42,7 +43,7 @@ static const Rs__IdentityUser *user_of(struct identity *identity, const struct i
     take(login->user_name, name);
     const char *id = domain ? model_id_of_name(&identity->model, "user", domain, name) : NULL;
     if (id == NULL && domain && model_directory(identity, domain))
-        id = model_id_of_name(&identity->model, "user", domain, directory_fold(name));
+        id = model_id_of_name(&identity->model, "user", domain, text_lower(name)); /* LDAP ignores case. */
     return id ? model_user(&identity->model, id) : NULL;
 }
 

@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <math.h>
+#include <sys/param.h>
 
 enum {
     STEP_US = 1000, /* The resolution of the event loop's timers. */
@@ -116,11 +117,6 @@ static void finish_probe(struct link_pacer *pacer, int64_t now, int64_t elapsed,
     pacer->probed_until = now;
 }
 
-static int64_t earlier_of(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* The time of a hold is not made up for later. */
 static int64_t hold_writes(struct link_pacer *pacer, int64_t now)
 {
@@ -145,16 +141,16 @@ static int64_t watch_probe(struct link_pacer *pacer, int64_t now, const struct t
     if (progress->acked + progress->segment_bytes >= pacer->probe_end) {
         /* A writer that waited for the socket could not watch the probe. */
         if (!pacer->late_ns && age > due && progress->unsent > 0 && progress->round_trip > due)
-            pacer->late_ns = earlier_of(age, progress->round_trip) - path;
+            pacer->late_ns = MIN(age, progress->round_trip) - path;
         /* The probe stands for the time since the last one, but not for time without anything to send. */
         int64_t step = (int64_t)(STEP_BYTES_MIN / pacer->rate * NS_PER_S);
         int64_t most = step + due + pacer->late_ns + CATCH_UP_US * NS_PER_US;
 
-        finish_probe(pacer, now, earlier_of(now - pacer->probed_until, most), progress->acked);
+        finish_probe(pacer, now, MIN(now - pacer->probed_until, most), progress->acked);
         return pacer->send_at;
     }
     if (age < due)
-        return earlier_of(pacer->send_at, pacer->probe_at + due);
+        return MIN(pacer->send_at, pacer->probe_at + due);
     pacer->late_ns = age - path;
     if (is_held(pacer))
         return hold_writes(pacer, now);

@@ -368,10 +368,9 @@ static int add_one(struct cloud *cloud, struct builder *builder, const struct ch
 /* Does its node answer, but has yet to open the drive or to say why it can't? */
 static bool is_opening(const struct cloud *cloud, const struct cloud_device *d)
 {
-    for (uint32_t i = 0; i < cloud->plan->node_count; i++)
-        if (cloud->plan->nodes[i].id == d->node)
-            return cloud->detector->view[i].up && !cloud->detector->view[i].ready && !cloud->detector->out[d - cloud->plan->devices][0];
-    return false;
+    const struct node_view *view = cloud_node_view(cloud, d->node);
+
+    return view && view->up && !view->ready && !cloud->detector->out[d - cloud->plan->devices][0];
 }
 
 /* Silence counts only once this process has had time to hear from everybody. */

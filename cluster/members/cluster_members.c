@@ -171,10 +171,9 @@ int cluster_check_unused(struct cloud *cloud, uint32_t node, uint16_t device, st
 
 static bool answers(const struct cloud *cloud, uint32_t node)
 {
-    for (uint32_t i = 0; i < cloud->plan->node_count; i++)
-        if (cloud->plan->nodes[i].id == node)
-            return cloud->detector->view[i].up;
-    return false;
+    const struct node_view *view = cloud_node_view(cloud, node);
+
+    return view && view->up;
 }
 
 int cluster_check_removal(struct cloud *cloud, uint32_t node, struct error *err)

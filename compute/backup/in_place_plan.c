@@ -1,12 +1,10 @@
 /* Which disks a restore in place overwrites, and whether it may begin. */
+#include "base/text.h"
 #include "compute/backup/private.h"
 
 bool in_place_overwrites(const Rs__RecoveryRestore *restore, const char *disk_id)
 {
-    for (size_t i = 0; i < restore->n_disk_ids; i++)
-        if (text_is(restore->disk_ids[i], disk_id))
-            return true;
-    return false;
+    return texts_have(restore->disk_ids, restore->n_disk_ids, disk_id);
 }
 
 static int add_volume(struct rest_call *call, const Rs__RecoveryPart *part, const char *id,

@@ -71,13 +71,6 @@ static la_int64_t on_skip(struct archive *archive, void *ctx, la_int64_t wanted)
     return (la_int64_t)size;
 }
 
-static const char *base_name(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-
-    return slash ? slash + 1 : path;
-}
-
 WAITS static int list_members(struct ova *ova, struct archive *archive)
 {
     struct archive_entry *entry;
@@ -94,7 +87,7 @@ WAITS static int list_members(struct ova *ova, struct archive *archive)
         if (archive_entry_filetype(entry) != AE_IFREG || !archive_entry_pathname(entry))
             continue;
         struct member *member = &ova->members[ova->member_count++];
-        snprintf(member->name, sizeof member->name, "%s", base_name(archive_entry_pathname(entry)));
+        snprintf(member->name, sizeof member->name, "%s", basename(archive_entry_pathname(entry)));
         member->offset = (uint64_t)archive_filter_bytes(archive, 0);
         member->size = (uint64_t)archive_entry_size(entry);
         member->sparse = archive_entry_sparse_count(entry) > 0;
@@ -151,7 +144,7 @@ static void read_element(struct ova *ova, const struct element *e)
         struct reference *reference = &ova->references[ova->reference_count++];
 
         snprintf(reference->id, sizeof reference->id, "%s", element_attribute(e, "id"));
-        snprintf(reference->href, sizeof reference->href, "%s", base_name(element_attribute(e, "href")));
+        snprintf(reference->href, sizeof reference->href, "%s", basename(element_attribute(e, "href")));
         reference->chunked = element_attribute(e, "chunkSize")[0] != '\0';
     } else if (strcmp(name, "Disk") == 0 && element_attribute(e, "fileRef")[0]) {
         ova->disk_count++;

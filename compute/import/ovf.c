@@ -66,9 +66,7 @@ static const char *capacity_of(struct ovf *o, const struct element *disk)
 /* The ID in "ovf:/disk/ID". */
 static const char *resource_of(const struct element *item)
 {
-    const char *resource = element_text(item, "HostResource"), *slash = strrchr(resource, '/');
-
-    return slash ? slash + 1 : resource;
+    return basename(element_text(item, "HostResource"));
 }
 
 static void add_declared(struct ovf *o, struct vm_disk disk)

@@ -1,10 +1,11 @@
 /* compute/server/capability.c - whether a host can start a machine or take over a running one; see machine.h. */
 #include "base/text.h"
+#include "compute/server/host.h"
 #include "compute/server/hypervisor/cpu_info.h"
 #include "compute/server/machine.h"
 #include "compute/server/pci.h"
 
-static const Rs__NovaHost *find_host(const struct mirror *mirror, const char *name)
+const Rs__NovaHost *host_find(const struct mirror *mirror, const char *name)
 {
     const struct mirror_record *record = mirror_get(mirror, SERVER_HOST, name);
 
@@ -28,7 +29,7 @@ static uint64_t address_bits_of(const Rs__NovaHost *host)
 
 const char *host_lacks_for_machine(const struct mirror *mirror, const char *host, const struct machine *m)
 {
-    const Rs__NovaHost *h = find_host(mirror, host);
+    const Rs__NovaHost *h = host_find(mirror, host);
     const struct mirror_record *record = h ? mirror_get(mirror, PROVIDER, h->id) : NULL;
 
     if (record == NULL)
@@ -64,7 +65,7 @@ static bool has_width_of_host(const Rs__NovaServer *s)
 
 const char *host_lacks_for_migration(const struct mirror *mirror, const char *host, const Rs__NovaServer *s)
 {
-    const Rs__NovaHost *target = find_host(mirror, host), *origin = find_host(mirror, s->started_on);
+    const Rs__NovaHost *target = host_find(mirror, host), *origin = host_find(mirror, s->started_on);
 
     if (pci_is_wanted(s->flavor))
         return "the PCI devices that this server is using";
@@ -73,7 +74,7 @@ const char *host_lacks_for_migration(const struct mirror *mirror, const char *ho
     if (strcmp(target->virt_type, "qemu") == 0)
         return "KVM, which this server runs on (virt-type)";
     if (origin == NULL)
-        origin = find_host(mirror, s->host);
+        origin = host_find(mirror, s->host);
     if (origin && !cpu_is_compatible(origin, target, s->cpu_model))
         return "a CPU that is compatible with this server's (cpu-model)";
     if (origin && has_width_of_host(s) && address_bits_of(target) < address_bits_of(origin))

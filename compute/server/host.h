@@ -13,6 +13,7 @@
 
 /* A host by its id: a UUID since 2.53, before that a number, which is the revision that created its record. NULL: there is none. */
 const struct mirror_record *host_by_id(const struct rest_call *call, const char *id);
+const Rs__NovaHost *host_find(const struct mirror *mirror, const char *name);   /* In capability.c. */
 json_t *host_id_json(const struct rest_call *call, const struct mirror_record *record);
 /* NULL: it has none, or last ran a release that does not keep it. */
 const struct mirror_record *host_lease(const struct mirror *mirror, const char *host);

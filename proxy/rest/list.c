@@ -105,14 +105,6 @@ static int read_number(struct rest_call *call, const char *name, uint32_t max, u
     return 0;
 }
 
-static const struct rest_field *field_of(const struct page *p, struct slice name)
-{
-    for (uint32_t i = 0; i < p->list->field_count; i++)
-        if (slice_equal(slice_str(p->list->fields[i].name), name))
-            return &p->list->fields[i];
-    return NULL;
-}
-
 bool rest_filters_by(const struct rest_call *call, const struct rest_field *f)
 {
     return (f->flags & (REST_FILTER | (call->admin ? REST_FILTER_ADMIN : 0u))) && call->version >= (f->filtered ? f->filtered : f->since);
@@ -131,7 +123,7 @@ static bool add_sort(struct page *p, const char *name, bool down)
 
 static int read_sort_key(struct page *p, struct slice key, struct slice way)
 {
-    const struct rest_field *f = field_of(p, slice_trim(key));
+    const struct rest_field *f = rest_find_field(p->list, slice_trim(key));
     bool                     up = slice_equal(slice_trim(way), SLICE("asc"));
 
     if (!up && way.size && !slice_equal(slice_trim(way), SLICE("desc")))
@@ -140,15 +132,6 @@ static int read_sort_key(struct page *p, struct slice key, struct slice way)
         return rest_fail(p->call, 400, "Invalid input received: Sort key supplied is invalid: %.*s",
                          (int)(key.size < 100 ? key.size : 100), key.size ? (const char *)key.data : "");
     return 0;
-}
-
-/* The parameter with this name that has 'skip' others before it; data NULL: there are not so many. */
-static struct slice nth_query(const struct rest_call *call, const char *name, uint32_t skip)
-{
-    for (uint32_t i = 0; i < call->rq->query_count; i++)
-        if (slice_equal(call->rq->query[i].name, slice_str(name)) && skip-- == 0)
-            return call->rq->query[i].value;
-    return SLICE_NONE;
 }
 
 /* The newest first, unless the client says otherwise; and ids last, so that pages have one order. */
@@ -167,7 +150,7 @@ static int read_sort(struct page *p)
     if (key.data == NULL && way.data && read_sort_key(p, SLICE("created_at"), way))
         return p->call->status;
     for (uint32_t i = 0; key.data && i < p->call->rq->query_count && p->scan.sorts < REST_SORTS_MAX - 2; i++)
-        if (slice_equal(p->call->rq->query[i].name, SLICE("sort_key")) && read_sort_key(p, p->call->rq->query[i].value, nth_query(p->call, "sort_dir", p->scan.sorts)))
+        if (slice_equal(p->call->rq->query[i].name, SLICE("sort_key")) && read_sort_key(p, p->call->rq->query[i].value, rest_nth_query(p->call->rq, "sort_dir", p->scan.sorts)))
             return p->call->status;
     if (p->scan.sorts == 0 && p->list->order && read_sort_key(p, slice_str(p->list->order), SLICE("asc")))
         return p->call->status;
@@ -238,7 +221,7 @@ static int read_filter(struct page *p, const struct http_query *q)
     if (rest_is_word(own, name) || rest_is_word(p->list->ignored, name) || (p->list->all && slice_equal(name, slice_str(p->list->all))))
         return 0;
     name.size -= like;
-    const struct rest_field *f = field_of(p, name);
+    const struct rest_field *f = rest_find_field(p->list, name);
     bool allowed = f && rest_filters_by(p->call, f) &&
                    (!like || (f->kind == REST_TEXT && api->like_filters && p->call->version >= api->like_filters));
     if (!allowed) {

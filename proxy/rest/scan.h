@@ -58,4 +58,9 @@ int rest_scan_run(struct rest_scan *scan, const struct mirror_record *marker, si
                   bool (*fits)(void *arg, const struct mirror_record *record), void *arg,
                   struct rest_found *found);
 
+/* In select.c, for both kinds of list. */
+const struct rest_field *rest_find_field(const struct rest_list *list, struct slice name);
+/* The n-th value of a parameter that may be repeated; data NULL: there are fewer. */
+struct slice rest_nth_query(const struct http_request *rq, const char *name, uint32_t n);
+
 #endif

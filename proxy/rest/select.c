@@ -73,7 +73,7 @@ bool rest_tags_fit(const struct rest_call *call, char *const *tags, size_t count
 
 /* --- Reading the query. --- */
 
-static const struct rest_field *field_of(const struct rest_list *list, struct slice name)
+const struct rest_field *rest_find_field(const struct rest_list *list, struct slice name)
 {
     for (uint32_t i = 0; i < list->field_count; i++)
         if (slice_equal(slice_str(list->fields[i].name), name))
@@ -89,7 +89,7 @@ static const char *cut(struct rest_call *call, struct slice text)
 static int add_filter(struct select *s, struct slice name)
 {
     struct rest_call        *call = s->call;
-    const struct rest_field *field = field_of(s->list, name);
+    const struct rest_field *field = rest_find_field(s->list, name);
 
     for (uint32_t i = 0; i < s->filters; i++)
         if (slice_equal(slice_str(s->filter[i].field->name), name))
@@ -117,8 +117,7 @@ static bool add_sort(struct select *s, const char *name, bool down)
     return true;
 }
 
-/* The n-th value of a parameter that may be repeated; data NULL: there are fewer. */
-static struct slice nth(const struct http_request *rq, const char *name, uint32_t n)
+struct slice rest_nth_query(const struct http_request *rq, const char *name, uint32_t n)
 {
     for (uint32_t i = 0; i < rq->query_count; i++)
         if (slice_equal(rq->query[i].name, slice_str(name)) && n-- == 0)
@@ -128,7 +127,7 @@ static struct slice nth(const struct http_request *rq, const char *name, uint32_
 
 static int add_key(struct select *s, struct slice key, struct slice way)
 {
-    const struct rest_field *f = field_of(s->list, key);
+    const struct rest_field *f = rest_find_field(s->list, key);
     bool                     down = slice_equal(way, SLICE("desc"));
 
     if (way.size && !down && !slice_equal(way, SLICE("asc")))
@@ -143,8 +142,8 @@ static int read_sort(struct select *s)
 {
     struct slice key;
 
-    for (uint32_t n = 0; (key = nth(s->call->rq, "sort_key", n)).data; n++)
-        if (add_key(s, key, nth(s->call->rq, "sort_dir", n)))
+    for (uint32_t n = 0; (key = rest_nth_query(s->call->rq, "sort_key", n)).data; n++)
+        if (add_key(s, key, rest_nth_query(s->call->rq, "sort_dir", n)))
             return s->call->status;
     for (struct slice keys = s->list->order ? http_query(s->call->rq, "sort") : SLICE_NONE; keys.size;) {
         struct slice way = slice_cut(&keys, ',');

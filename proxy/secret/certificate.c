@@ -14,11 +14,11 @@ WAITS static int gather(struct barbican *barbican, struct rest_call *call, const
 {
     static const char *const names[BUNDLE_PARTS] = {"certificate", "private_key", "private_key_passphrase",
                                                     "intermediates"};
-    const struct mirror_record *record = barbican_get(barbican, call, SECRET, barbican_id(ref));
+    const struct mirror_record *record = barbican_get(barbican, call, SECRET, basename(ref));
 
     if (record)
         return secret_payload(barbican, call, record, &c->pkcs12);
-    record = barbican_get(barbican, call, CONTAINER, barbican_id(ref));
+    record = barbican_get(barbican, call, CONTAINER, basename(ref));
     if (!record)
         return unusable(call, ref, "this project has no such secret or container");
     const Rs__SecretContainer *container = rest_copy(call, record);

@@ -52,10 +52,10 @@ static int add_secret(struct rest_call *call, Rs__SecretContainer *container, co
     if (names && !rest_is_word(names, slice_str(name)))
         return rest_fail(call, 400, "The secrets of a container of type %s are named: %s", container->type,
                          names);
-    if (!barbican_get(call->ctx, call, SECRET, barbican_id(ref)))
+    if (!barbican_get(call->ctx, call, SECRET, basename(ref)))
         return rest_fail(call, 404, "Secret provided for '%s' doesn't exist.", name);
     pair->name = rest_str(call, name);
-    pair->value = rest_str(call, barbican_id(ref));
+    pair->value = rest_str(call, basename(ref));
     container->secrets[container->n_secrets++] = pair;
     return 0;
 }

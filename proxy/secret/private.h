@@ -18,7 +18,6 @@ struct barbican {
 
 /* --- service.c --- */
 const char *barbican_ref(struct rest_call *call, const char *collection, const char *id);
-const char *barbican_id(const char *ref); /* Its last segment. */
 /* Of the caller's project and not expired; an admin has no access to the secrets of others. NULL: none. */
 const struct mirror_record *barbican_get(const struct barbican *barbican, const struct rest_call *call,
                                          int kind, const char *id);

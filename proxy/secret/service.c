@@ -12,13 +12,6 @@ const char *barbican_ref(struct rest_call *call, const char *collection, const c
                                        collection, id[0] ? "/" : "", id));
 }
 
-const char *barbican_id(const char *ref)
-{
-    const char *slash = strrchr(ref, '/');
-
-    return slash ? slash + 1 : ref;
-}
-
 static bool is_visible(const struct rest_call *call, const struct mirror_record *record)
 {
     int64_t expiration = record->kind == SECRET ? SECRET_OF(record)->expiration : 0;

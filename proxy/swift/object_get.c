@@ -29,12 +29,8 @@ struct sender {
 static bool tag_listed(struct slice list, struct slice etag)
 {
     while (list.size) {
-        struct slice tag = slice_cut(&list, ',');
+        struct slice tag = slice_trim(slice_cut(&list, ','));
 
-        while (tag.size && tag.data[0] == ' ')
-            tag = slice_from(tag, 1);
-        while (tag.size && tag.data[tag.size - 1] == ' ')
-            tag.size--;
         if (slice_starts(tag, SLICE("W/")))
             tag = slice_from(tag, 2);
         if (slice_equal(tag, SLICE("*")) || slice_equal(strip_quotes(tag), etag))

@@ -15,12 +15,8 @@
 static int add_tags(struct upload *u, struct slice list, struct slice *tags, uint32_t *count)
 {
     while (list.size) {
-        struct slice tag = slice_cut(&list, ',');
+        struct slice tag = slice_trim(slice_cut(&list, ','));
 
-        while (tag.size && tag.data[0] == ' ')
-            tag = slice_from(tag, 1);
-        while (tag.size && tag.data[tag.size - 1] == ' ')
-            tag.size--;
         if (tag.size == 0)
             continue;
         if (*count == CONDITION_TAGS_MAX) {

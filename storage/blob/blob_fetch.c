@@ -158,8 +158,7 @@ static int ask(struct blob_client *client, struct rpc_fan *fan, uint32_t tag, co
     return 0;
 }
 
-/* A transport may have cut the payload. */
-static int take(const struct rpc_message *message, uint32_t size, struct buf_part *ret_part)
+int blob_flatten_payload(const struct rpc_message *message, uint32_t size, struct buf_part *ret_part)
 {
     struct buf *buf;
     uint32_t    at = 0;
@@ -205,7 +204,7 @@ WAITS static uint32_t fetch_others(struct blob_client *client, const struct blob
             hoped += spot.fragment != absent && ask(client, &fan, spot.fragment, f, spot, &queue[spot.fragment]) == 0;
         if (hoped < f->blob.k || rpc_fan_next(&fan, late, &reply) != 0)
             break;
-        if (reply->code == 0 && take(reply->message, f->size, &parts[reply->tag]) == 0)
+        if (reply->code == 0 && blob_flatten_payload(reply->message, f->size, &parts[reply->tag]) == 0)
             have |= UINT32_C(1) << reply->tag;
         else
             hoped--;
@@ -274,7 +273,7 @@ WAITS void blob_fetch(struct blob_client *client, struct blob_fetch *fetch, uint
         struct blob_fetch *f = &fetch[reply->tag];
 
         leave_queue(&queue[reply->tag]);
-        f->code = reply->code ? reply->code : take(reply->message, f->size, &f->part);
+        f->code = reply->code ? reply->code : blob_flatten_payload(reply->message, f->size, &f->part);
         if (f->code == 0)
             *usual += (env_now(client->env) - begun - *usual) / 8;
     }

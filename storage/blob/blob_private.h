@@ -174,5 +174,7 @@ WAITS int blob_recopy(const struct blob_recopy *job, struct error *err);
 void      blob_writer_slots(struct blob_writer *writer, const uint8_t id[BLOB_ID_BYTES], struct blob_places *places, uint64_t slots);
 
 void blob_count_degraded_read(void);
+/* In blob_fetch.c: makes the payload one part; a transport may have cut it. -E_CORRUPT: it has another size. */
+int  blob_flatten_payload(const struct rpc_message *message, uint32_t size, struct buf_part *ret_part);
 
 #endif

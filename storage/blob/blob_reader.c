@@ -317,32 +317,6 @@ static void segment_ask(struct blob_reader *r, struct segment_read *s)
 
 /* --- Answers. --- */
 
-/* Makes the payload one part; a transport may have cut it. */
-static int flatten(const struct rpc_message *message, uint32_t size, struct buf_part *ret_part)
-{
-    struct buf *buf;
-    uint32_t    at = 0;
-
-    if (message->payload_bytes != size)
-        return -E_CORRUPT;
-    if (message->parts_count == 1) {
-        *ret_part = message->parts[0];
-        buf_ref(ret_part->buf);
-        return 0;
-    }
-    buf = buf_new(size);
-    if (!buf)
-        return -ENOMEM;
-    for (uint32_t i = 0; i < message->parts_count; i++) {
-        struct slice s = buf_part_slice(&message->parts[i]);
-
-        memcpy(buf->data + at, s.data, s.size);
-        at += (uint32_t)s.size;
-    }
-    *ret_part = (struct buf_part) { buf, 0, size };
-    return 0;
-}
-
 /* Small reads that a client waits for pass the link's queue. */
 static int64_t link_extra_time(const struct blob_reader *r, const struct segment_read *s)
 {
@@ -364,7 +338,7 @@ static void take(struct blob_reader *r, struct segment_read *s, const struct rpc
                     (s->checksum_known && head->segment_checksum != s->checksum)))
         rc = -E_CORRUPT;
     if (rc == 0)
-        rc = flatten(reply->message, to - from, &s->part[f]);
+        rc = blob_flatten_payload(reply->message, to - from, &s->part[f]);
     if (rc) {
         counter_inc(blob_reads_retried);
         s->hope = s->hope || (rc != -ENOENT && rc != -E_CORRUPT);

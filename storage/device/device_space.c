@@ -5,6 +5,7 @@
  * first block always stays: rewriting it shows whether an idle drive still takes writes. */
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/buf.h"
 #include "base/log.h"
@@ -18,21 +19,16 @@ enum {
     SHORT_S = 15 * 60 /* ... and for a while after, so that a wave of deletes is reclaimed to its end. */
 };
 
-static uint64_t min_u64(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 uint64_t device_default_reserve(uint64_t total_bytes)
 {
-    uint64_t least = min_u64(RESERVE_BYTES_MIN, total_bytes / 4);
+    uint64_t least = MIN(RESERVE_BYTES_MIN, total_bytes / 4);
 
-    return total_bytes / 20 < least ? least : min_u64(total_bytes / 20, RESERVE_BYTES_MAX);
+    return total_bytes / 20 < least ? least : MIN(total_bytes / 20, RESERVE_BYTES_MAX);
 }
 
 uint64_t device_room(uint64_t free_bytes, uint64_t reserve_bytes)
 {
-    return free_bytes - min_u64(free_bytes, reserve_bytes + reserve_bytes / 8);
+    return free_bytes - MIN(free_bytes, reserve_bytes + reserve_bytes / 8);
 }
 
 static void judge_space(struct device *device)
@@ -65,7 +61,7 @@ WAITS int device_space_refresh(struct device *device)
 
 void device_space_used(struct device *device, uint64_t bytes)
 {
-    device->free_bytes -= min_u64(bytes, device->free_bytes);
+    device->free_bytes -= MIN(bytes, device->free_bytes);
     if (device->free_bytes < device->reserve_bytes)
         judge_space(device);
 }
@@ -85,7 +81,7 @@ WAITS static int ballast_open(struct device *device)
 
 WAITS static int ballast_resize(struct device *device)
 {
-    uint64_t wanted = min_u64(BALLAST_BYTES_MAX, device->reserve_bytes / 4) / BUF_ALIGN * BUF_ALIGN;
+    uint64_t wanted = MIN(BALLAST_BYTES_MAX, device->reserve_bytes / 4) / BUF_ALIGN * BUF_ALIGN;
     int rc;
 
     if (device->free_bytes < wanted / 2 && device->ballast_bytes > BUF_ALIGN) {

@@ -1,6 +1,7 @@
 /* What a host does before its machine stops. See host_shutdown.h. */
 #include <stdlib.h>
 
+#include "compute/server/host.h"
 #include "compute/server/host_shutdown.h"
 #include "compute/server/life/life.h"
 
@@ -11,17 +12,10 @@ void nova_host_expect_shutdown(struct nova *nova)
     nova->host.keep = false;
 }
 
-static const Rs__NovaHost *host_named(const struct mirror *mirror, const char *name)
-{
-    const struct mirror_record *record = mirror_get(mirror, SERVER_HOST, name);
-
-    return record ? SERVER_HOST_OF(record) : NULL;
-}
-
 /* When the other machines stop too, the record of a migration stays as it is, and the target's heartbeats end. */
 static bool is_moving(const struct mirror *mirror, const Rs__NovaServer *s)
 {
-    const Rs__NovaHost *target = host_named(mirror, s->target_host);
+    const Rs__NovaHost *target = host_find(mirror, s->target_host);
 
     return s->job == RS__NOVA_JOB__NOVA_MIGRATE_LIVE && target && !host_is_leaving(target) &&
            llabs(env_wall(mirror->env) / NS_PER_US - target->seen_at) <

@@ -12,21 +12,16 @@
  * A guest runs only where 'host' says. What a live migration that was cut short leaves on the target is paused, and is thrown away. */
 #include "base/log.h"
 #include "base/text.h"
+#include "compute/server/host.h"
 #include "compute/server/life/life.h"
 
 static const struct placement_kinds kinds = { PROVIDER, CONSUMER };
-
-static const Rs__NovaHost *find_host(const struct work *w, const char *name)
-{
-    const struct mirror_record *r = mirror_get(&w->nova->rest.mirror, SERVER_HOST, name);
-    return r ? SERVER_HOST_OF(r) : NULL;
-}
 
 /* --- Cold. --- */
 
 static void settle_at(struct work *w, Rs__NovaServer *s, char *host)
 {
-    const Rs__NovaHost *h = find_host(w, host);
+    const Rs__NovaHost *h = host_find(&w->nova->rest.mirror, host);
 
     s->host = host;
     s->zone = h ? h->zone : s->zone;
@@ -89,7 +84,7 @@ int life_confirm(struct work *w)
 /* The server has its old host's resources again instead of the new one's. */
 static int take_back(struct work *w, struct txn *txn, const Rs__NovaServer *s, const char *host, const Rs__NovaFlavorCopy *flavor)
 {
-    const Rs__NovaHost   *h = find_host(w, host);
+    const Rs__NovaHost   *h = host_find(&w->nova->rest.mirror, host);
     int                   rc = s->migration_id[0] ? placement_give_back(txn, kinds, s->migration_id, s->updated_at) : 0;
 
     if (rc || h == NULL)
@@ -190,7 +185,7 @@ int life_migrate_failed(struct work *w, int rc)
  * is not known: the guest may have run on here and written to its disks, and the copy's memory would corrupt them. */
 WAITS static int transfer(struct work *w, enum guest_state state, bool left)
 {
-    const Rs__NovaHost *target = find_host(w, w->s->target_host);
+    const Rs__NovaHost *target = host_find(&w->nova->rest.mirror, w->s->target_host);
     const char         *uri = target && target->migrate_uri[0] ? arena_str(w->arena, slice_str(target->migrate_uri)) : NULL;
 
     if (left)

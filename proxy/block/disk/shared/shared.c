@@ -5,6 +5,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/counter.h"
 #include "proxy/block/disk/shared/shared_io.h"
@@ -38,11 +39,6 @@ struct share {
 static int64_t in_ms(const struct share *share, int64_t ms)
 {
     return env_now(share->handle.service->env) + ms * NS_PER_MS;
-}
-
-static uint64_t later(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
 }
 
 /* --- Calls. --- */
@@ -242,10 +238,10 @@ WAITS static int request(struct share *share, const Rs__DiskIo *io, struct buf *
             return rc ? error_set(err, rc, "the disk's writer: %s", error_text(rc)) : 0;
         }
         /* It may still be on its way. Only a later epoch makes it harmless. */
-        share->spent = later(share->spent, writer.epoch);
+        share->spent = MAX(share->spent, writer.epoch);
         unsure = shared_changes(io);
         if (unsure)
-            share->unsure = later(share->unsure, writer.epoch);
+            share->unsure = MAX(share->unsure, writer.epoch);
     } while (in_ms(share, RETRY_MS) < deadline && task_sleep(RETRY_MS * NS_PER_MS) == 0);
     if (unsure || task_cancelled())
         return error_set(err, -ECANCELED, "the outcome of the request is not known");
