@@ -71,11 +71,16 @@ class Operator:
         return {drive['id']: drive for drive in self.first.status()['devices']}
 
     def join(self, *options):
-        """A machine without drives, which runs the release of the commands. Returns it and its node's id."""
-        machine = RackMachine(self.spare_nodes.pop(), 0, self.program, DRIVE_MIB, xfs=False, uring=True)
+        """A machine without drives, of this release: a new node admits no other. Returns it and its node's id."""
+        machine = RackMachine(self.spare_nodes.pop(), 0, PROGRAM, DRIVE_MIB, xfs=False, uring=True)
         token = self.json('cluster', 'token', '--seconds', 600)['token']
-        node = self.json('cluster', 'join', token, '--config', machine.dir + '/conf', '--port-base', BASE,
-                         '--address', machine.address + ':6200', *options, at=machine)['node']
+        words = ('cluster', 'join', token, '--config', machine.dir + '/conf', '--port-base', BASE,
+                 '--address', machine.address + ':6200', *options)
+        if self.nodes_are_old:
+            node = self.json(*words, at=machine)['node']
+        else:
+            check('the joining machine runs release' in self.run(*words, at=machine, status=1).stderr)
+            node = json.loads(machine.command(*words, '--json').stdout)['node']
         machine.start()
         until('the new node is up', lambda: self.nodes().get(node, {}).get('up'))
         return machine, node
