@@ -292,7 +292,13 @@ def is_moving(machine):
 
 def weigh(machine, node, weight):
     machine.command('ring', 'set-weight', '--node', node, weight)
-    machine.command('ring', 'apply')
+
+    def is_applied():
+        """The command asks for another try if the last move stores a ring's builder at the same moment."""
+        done = machine.command('ring', 'apply', status=None)
+        check(done.returncode == 0 or 'changed concurrently; try again' in done.stderr, done)
+        return done.returncode == 0
+    until('the weight is applied', is_applied, 30)
 
 
 def test_moving(a, b, c):
