@@ -11,7 +11,7 @@
  * time-out is an operation that never answers (its effect stays possible for
  * ever). Ballots are unique and otherwise arbitrary (clocks may be skewed).
  * Check at every answer: is the history (operations, results, real-time
- * precedence, unanswered ones optional) linearizable?  lin_ok() below.
+ * precedence, unanswered ones optional) linearizable?  See operations.pml.
  */
 #ifndef NB
 #define NB 4          /* ballots 1..NB, at most 8 */
@@ -19,43 +19,7 @@
 #ifndef TRIES
 #define TRIES 1       /* retries an operation may make */
 #endif
-#define W   1
-#define DEL 2
-#define R   3
-#define CAS 4
-#ifndef K0
-#define K0 W
-#endif
-#ifndef K1
-#define K1 W
-#endif
-#ifndef K2
-#define K2 R
-#endif
-#ifndef K3
-#define K3 R
-#endif
-#ifndef K4
-#define K4 R
-#endif
-#ifndef X0
-#define X0 0          /* Xi: value that CAS i expects; 0 = absent; j+1 = written by operation j */
-#endif
-#ifndef X1
-#define X1 0
-#endif
-#ifndef X2
-#define X2 0
-#endif
-#ifndef X3
-#define X3 0
-#endif
-#ifndef X4
-#define X4 0
-#endif
-#ifndef NOPS
-#define NOPS 4
-#endif
+#include "operations.pml"
 
 #define MAJ_OLD(m) (((m)&3)==3 || ((m)&5)==5 || ((m)&6)==6)
 #ifdef RECONF
@@ -99,44 +63,15 @@ byte flr[NR];
 byte hist[NR];              /* bit b-1: the replica has accepted b at some time */
 byte par[NB+1];             /* the ballot whose value a proposal was made from */
 #endif
-byte st[NOPS], prec[NOPS], res[NOPS];
-bit bad;
 #ifndef FIRSTR
 #define FIRSTR 2       /* the first reader; readers come last */
 #endif
 #ifndef SEQR
 #define SEQR 1        /* 2: a reader starts after the reader before it has answered */
 #endif
-#define OKAY 1
-#define FAIL 2
 
-c_code {
-	static const int kd[5] = {K0,K1,K2,K3,K4}, xp[5] = {X0,X1,X2,X3,X4};
-	static int lin_rec(int done, int cur)
-	{
-		int i, all = 1;
-		for (i = 0; i < NOPS; i++)
-			if (now.st[i] == 2 && !(done >> i & 1)) all = 0;
-		if (all) return 1;
-		for (i = 0; i < NOPS; i++) {
-			if (now.st[i] == 0 || (done >> i & 1)) continue;
-			if (now.prec[i] & ~done) continue;
-			int c = cur, fin = now.st[i] == 2;
-			switch (kd[i]) {
-			case W: c = i + 1; break;
-			case DEL: c = 0; break;
-			case R: if (!fin || now.res[i] != cur) continue; break;
-			case CAS:
-				if (fin && now.res[i] == FAIL) { if (cur == xp[i]) continue; }
-				else { if (cur != xp[i]) continue; c = i + 1; }
-				break;
-			}
-			if (lin_rec(done | 1 << i, c)) return 1;
-		}
-		return 0;
-	}
-	static int lin_ok(void) { return lin_rec(0, 0); }
 #ifdef LEARN
+c_code {
 	/* By the histories of the replicas in 'from': was d, or a value made from it, chosen below ballot p? */
 	static int took_effect(int d, int p, int from)
 	{
@@ -151,8 +86,8 @@ c_code {
 		}
 		return 0;
 	}
-#endif
 };
+#endif
 
 #define BIT(b) (1<<((b)-1))
 #define MX(a,b) ((a)>(b) -> (a) : (b))
@@ -256,11 +191,6 @@ inline newb() {
 	fi;
 	used = used | BIT(b)
 }
-inline answer(v) {
-	st[i] = 2; res[i] = v;
-	c_code { now.bad = !lin_ok(); };
-	assert(!bad)
-}
 /* F: a value that is ahead of the clocks is not written back, and its promise is set aside, while the other replicas can form a quorum.
  * When one of them stays silent the code falls back to the rules of A, which hold for any ballots. */
 #if defined(FUT) && !defined(NOASIDE)
@@ -306,16 +236,6 @@ inline epoch() {            /* a proxy may know any published epoch */
 #endif
 }
 
-#define P3 (st[0]==2) + 2*(st[1]==2) + 4*(st[2]==2)
-#if NOPS > 4
-#define PREC (P3 + 8*(st[3]==2) + 16*(st[4]==2))
-#elif NOPS > 3
-#define PREC (P3 + 8*(st[3]==2))
-#elif NOPS > 2
-#define PREC (P3)
-#else
-#define PREC ((st[0]==2) + 2*(st[1]==2))
-#endif
 proctype op(byte i; byte k; byte x) {
 	byte b, m, lo, e, t, pend, yes, no, got, hold; bit rep;
 	byte d;     /* E: its own ballot that some replicas accepted and others refused */
@@ -334,7 +254,7 @@ proctype op(byte i; byte k; byte x) {
 		(i != 1 || st[2] == 2) && (i != 3 || st[1] == 2);
 #endif
 		st[i] = 1;
-		prec[i] = PREC;
+		prec[i] = ANSWERED;
 		epoch()
 	};
 	if :: k == R -> goto LR :: k == CAS -> goto LP :: else fi;
