@@ -1,6 +1,7 @@
 /* base/http/failure.c - see failure.h. */
 #include "base/http/failure.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/failures.h"
@@ -42,7 +43,7 @@ void http_failure_note(struct http_connection *c)
 {
     const struct http_reply *reply = &c->reply;
     bool refused = is_failure(reply->status);
-    char how[32], cause[FAILURES_CAUSE_MAX];
+    char how[32], slow[32] = "", cause[FAILURES_CAUSE_MAX];
 
     if (!(refused || reply->failed || reply->aborted) || reply->excused || c->body.rc ||
         reply->cause == -ECANCELED)
@@ -53,7 +54,11 @@ void http_failure_note(struct http_connection *c)
         snprintf(how, sizeof how, "got %d in its body", reply->failed);
     else
         snprintf(how, sizeof how, "was cut short");
-    snprintf(cause, sizeof cause, "%s %s%s%s (request %s)", c->rq.action ? c->rq.action : "a request", how,
-             reply->cause ? ": " : "", reply->cause ? error_text(reply->cause) : "", c->rq.trace);
-    failures_note(env_now(c->server->env), c->logged_as->name, cause);
+    /* The same code stands for a refusal and for a deadline that passed. The time tells them apart. */
+    int64_t now = env_now(c->server->env), seconds = (now - c->rq.started) / NS_PER_S;
+    if (c->rq.started && seconds > 0)
+        snprintf(slow, sizeof slow, " after %" PRId64 " s", seconds);
+    snprintf(cause, sizeof cause, "%s %s%s%s%s (request %s)", c->rq.action ? c->rq.action : "a request", how,
+             slow, reply->cause ? ": " : "", reply->cause ? error_text(reply->cause) : "", c->rq.trace);
+    failures_note(now, c->logged_as->name, cause);
 }

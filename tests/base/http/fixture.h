@@ -99,6 +99,13 @@ static inline void handle(void *ctx, struct http_request *rq)
     }
     if (slice_equal(path, SLICE("/nothing")))
         return;
+    if (slice_equal(path, SLICE("/too-slow"))) {
+        rq->started -= 20 * NS_PER_S;
+        http_failure_cause(rq, -E_UNAVAILABLE);
+        http_reply_begin(rq, 503);
+        http_reply_empty(rq);
+        return;
+    }
     if (slice_equal(path, SLICE("/part-failed"))) {
         http_failure_cause(rq, -ENOSPC);
         http_failure_in_body(rq, 507);

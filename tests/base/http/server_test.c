@@ -49,6 +49,14 @@ static void test_failure_in_body(struct fixture *f)
     assert_int_equal(failures_recent(env_now(f->env), found), 1);
     assert_int_equal(found[0].requests, 1);
     assert_non_null(strstr(found[0].cause, "got 507 in its body: No space left"));
+
+    /* A request that was only slow says nothing about drives. */
+    client_send(&c, "GET /too-slow HTTP/1.1\r\n" HOST "\r\nGET / HTTP/1.1\r\n" HOST "\r\n");
+    assert_int_equal(client_answer(&c, false, &head, &body), 503);
+    assert_int_equal(client_answer(&c, false, &head, &body), 200);
+    assert_int_equal(failures_recent(env_now(f->env), found), 1);
+    assert_non_null(strstr(found[0].cause, "got 503 after 2"));
+    assert_null(strstr(found[0].cause, "drive"));
     client_close(&c);
 }
 
