@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/counter.h"
+#include "base/printable.h"
 #include "base/task_private.h"
 
 COUNTER(progress_unwatched, "Attempts at long jobs that health could not watch, because too many jobs ran.");
@@ -106,6 +107,7 @@ bool progress_end(int rc, const struct error *err, uint32_t retry_s)
     } else {
         snprintf(job->about.error, sizeof job->about.error, "%s",
                  err && err->text[0] ? err->text : error_text(rc));
+        job->about.code = rc;
         job->failed_at = env_now(job->env);
         job->forget_at = job->failed_at + retry_s * NS_PER_S;
         job->futile++;
@@ -120,6 +122,7 @@ static void note_movement(struct job *job)
 {
     job->moved_at = env_now(job->env);
     job->about.error[0] = '\0';
+    job->about.code = 0;
 }
 
 static void note_step(struct job *job)
@@ -168,6 +171,35 @@ void progress_reach(uint64_t position)
     } else {
         note_bytes(job, 0); /* A retry is catching up. */
     }
+    pthread_mutex_unlock(&lock);
+}
+
+void progress_describe(const char *action, struct slice account, struct slice container,
+                       uint64_t rows_expected)
+{
+    struct job *job = lock_job();
+
+    if (!job)
+        return;
+    struct job_detail *detail = &job->about.detail;
+    *detail = (struct job_detail){.action = action, .rows_expected = rows_expected};
+    printable_copy(detail->account, sizeof detail->account, account);
+    printable_copy(detail->container, sizeof detail->container, container);
+    pthread_mutex_unlock(&lock);
+}
+
+void progress_add_rows(uint64_t rows)
+{
+    struct job *job = rows ? lock_job() : NULL;
+
+    if (!job)
+        return;
+    /* Not as bytes: in a container that grows, each failed attempt would get further than the one before. */
+    note_bytes(job, 0);
+    struct job_detail *detail = &job->about.detail;
+    detail->rows_done += rows;
+    if (detail->rows_done > detail->rows_expected)
+        detail->rows_expected = detail->rows_done;
     pthread_mutex_unlock(&lock);
 }
 
@@ -233,20 +265,37 @@ static bool is_stalled(const struct job *job, uint32_t after_s, int64_t now)
     return job->ticket ? job->waiting == 0 : job->futile >= PROGRESS_FUTILE_MAX && now <= job->forget_at;
 }
 
-uint32_t progress_list_stalled(struct env *env, uint32_t after_s, struct stalled_job *ret, uint32_t max)
+static bool is_described(const struct job *job, uint32_t after_s, int64_t now)
+{
+    (void)after_s;
+    return job->about.detail.action && (job->ticket || now <= job->forget_at);
+}
+
+static uint32_t list_jobs(struct env *env, bool (*is_wanted)(const struct job *, uint32_t, int64_t),
+                          uint32_t after_s, struct stalled_job *ret, uint32_t max)
 {
     int64_t now = env_now(env);
     uint32_t count = 0;
 
     pthread_mutex_lock(&lock);
     for (const struct job *job = jobs; job < jobs + slots_used && count < max; job++) {
-        if (!job->about.job || job->node != env->node_id || !is_stalled(job, after_s, now))
+        if (!job->about.job || job->node != env->node_id || !is_wanted(job, after_s, now))
             continue;
         ret[count] = job->about;
         ret[count++].seconds = (uint32_t)((now - job->moved_at) / NS_PER_S);
     }
     pthread_mutex_unlock(&lock);
     return count;
+}
+
+uint32_t progress_list_stalled(struct env *env, uint32_t after_s, struct stalled_job *ret, uint32_t max)
+{
+    return list_jobs(env, is_stalled, after_s, ret, max);
+}
+
+uint32_t progress_list_described(struct env *env, struct stalled_job *ret, uint32_t max)
+{
+    return list_jobs(env, is_described, 0, ret, max);
 }
 
 void progress_forget_failed(struct env *env)

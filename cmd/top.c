@@ -50,6 +50,10 @@ static void print_name(FILE *out, const json_t *row)
         print_plain(out, string_of(row, "project"));
         fputc(')', out);
     }
+    if (string_of(row, "error")[0]) {
+        fputs(", will be tried again: ", out);
+        print_plain(out, string_of(row, "error"));
+    }
     fputc('\n', out);
 }
 
@@ -60,6 +64,19 @@ static void print_list(FILE *out, const char *title, const json_t *list, size_t 
     for (size_t i = 0; i < json_array_size(list) && i < rows; i++) {
         print_rates(out, json_array_get(list, i));
         print_name(out, json_array_get(list, i));
+    }
+}
+
+static void print_sharding(FILE *out, const json_t *moves, size_t rows)
+{
+    if (json_array_size(moves))
+        fprintf(out, "\n%8s %10s %10s %6s  BUCKET\n", "SHARDING", "COPIED", "OF ROWS", "NODE");
+    for (size_t i = 0; i < json_array_size(moves) && i < rows; i++) {
+        const json_t *move = json_array_get(moves, i);
+
+        fprintf(out, "%8s %10lld %10lld %6lld  ", string_of(move, "action"), number_of(move, "rows_copied"),
+                number_of(move, "rows_expected"), number_of(move, "node"));
+        print_name(out, move);
     }
 }
 
@@ -113,6 +130,7 @@ static void print_report(FILE *out, const json_t *report, size_t rows)
     print_classes(out, json_object_get(report, "classes"));
     print_list(out, "PROJECT", json_object_get(report, "projects"), rows);
     print_list(out, "JOB", json_object_get(report, "jobs"), rows);
+    print_sharding(out, json_object_get(report, "sharding"), rows);
     print_list(out, "VOLUME", json_object_get(report, "volumes"), rows);
     print_list(out, "BUCKET", json_object_get(report, "buckets"), rows);
     print_list(out, "IMAGE", json_object_get(report, "images"), rows);
@@ -190,7 +208,7 @@ static int watch_reports(struct client *c, json_t *report, size_t rows)
 
 static void shorten_lists(const json_t *report, size_t rows)
 {
-    static const char *const lists[] = {"projects", "jobs", "volumes", "buckets", "images"};
+    static const char *const lists[] = {"projects", "jobs", "sharding", "volumes", "buckets", "images"};
 
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) {
         json_t *list = json_object_get(report, lists[i]);

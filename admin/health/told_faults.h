@@ -31,6 +31,8 @@ struct told_job {
     struct told_job *next;
     uint32_t node, seconds;
     const char *job, *subject, *error;
+    int code;
+    const char *action, *account, *container; /* Of a split or merge; else empty. */
 };
 
 struct told_faults {

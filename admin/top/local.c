@@ -1,8 +1,11 @@
 /* admin/top/local.c - reads the counts of this node's loops, for a report and for Prometheus. */
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "admin/top/sample.h"
 #include "admin/top/top.h"
+#include "base/printable.h"
+#include "base/progress.h"
 #include "cluster/cloud_private.h"
 
 enum { METRIC_BUCKET_STEP = 2 * FLOW_WAIT_STEPS, LINE_BYTES_MAX = 256 };
@@ -35,12 +38,39 @@ static int read_names(struct cloud_loop *loop, void *arg)
     return 0;
 }
 
+static json_t *encode_move(uint32_t node, struct stalled_job *job)
+{
+    const struct job_detail *detail = &job->detail;
+
+    printable_copy(job->error, sizeof job->error, slice_str(job->error));
+    return json_pack("{s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:s}", "action", detail->action, "account",
+                     detail->account, "container", detail->container, "subject", job->subject, "node",
+                     (json_int_t)node, "rows_copied", (json_int_t)detail->rows_done, "rows_expected",
+                     (json_int_t)detail->rows_expected, "error", job->error);
+}
+
+static int read_moves(struct cloud *cloud, struct top_sample *sample)
+{
+    struct stalled_job *jobs = calloc(TOP_SAMPLE_MOVES_MAX, sizeof *jobs);
+
+    if (!jobs)
+        return -ENOMEM;
+    uint32_t count = progress_list_described(cloud->env, jobs, TOP_SAMPLE_MOVES_MAX);
+    for (uint32_t i = 0; i < count; i++)
+        sample->failed |=
+            json_array_append_new(sample->sharding, encode_move(cloud->plan->node_id, &jobs[i])) != 0;
+    free(jobs);
+    return 0;
+}
+
 int top_call_sample(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     struct top_sample *sample = top_sample_new();
     int rc = sample ? cloud_on_loops(cloud, read_window, sample) : -ENOMEM;
 
     (void)request;
+    if (rc == 0)
+        rc = read_moves(cloud, sample);
     if (rc == 0) {
         top_sample_rank(sample, TOP_SAMPLE_ROWS_MAX);
         (void)cloud_on_loops(cloud, read_names, sample);

@@ -3,6 +3,7 @@
 
 #include "admin/disk_owners.h"
 #include "admin/services.h"
+#include "admin/top/top.h"
 #include "base/json.h"
 #include "control/mirror.h"
 
@@ -155,5 +156,33 @@ json_t *top_describe_list(const struct cloud *cloud, const struct top_sample *sa
         identity_each_project(naming.identity, name_project, &naming);
     if (list == TOP_VOLUMES && naming.users->count)
         disk_owners_each(cloud, name_volume, &naming);
+    return naming.rows;
+}
+
+static json_t *describe_move(const struct naming *naming, const json_t *move)
+{
+    struct slice prefix = SLICE("AUTH_"), account = json_slice(json_object_get(move, "account"));
+    const char *project_id = slice_starts(account, prefix) ? (const char *)account.data + prefix.size : NULL;
+    json_t *row = json_pack("{s:I, s:I, s:I}", "node", json_number_of(move, "node"), "rows_copied",
+                            json_number_of(move, "rows_copied"), "rows_expected",
+                            json_number_of(move, "rows_expected"));
+
+    set_text(row, "action", json_text_of(move, "action"));
+    set_text(row, "error", json_text_of(move, "error"));
+    name_subject(naming, row, project_id, json_text_of(move, "subject"), json_text_of(move, "container"));
+    return row;
+}
+
+json_t *top_describe_sharding(const struct cloud *cloud, const struct top_sample *sample)
+{
+    struct naming naming = {.identity = cloud->services->identity, .rows = json_array()};
+
+    for (size_t i = 0; i < json_array_size(sample->sharding) && i < TOP_ROWS_MAX; i++) {
+        if (json_array_append_new(naming.rows, describe_move(&naming, json_array_get(sample->sharding, i))) !=
+            0) {
+            json_decref(naming.rows);
+            return NULL;
+        }
+    }
     return naming.rows;
 }

@@ -10,5 +10,7 @@ struct cloud;
 json_t *top_describe_classes(const struct flow_class_usage classes[FLOW_CLASSES]);
 /* One list of a ranked sample, with names from this proxy's records. */
 json_t *top_describe_list(const struct cloud *cloud, const struct top_sample *sample, enum top_list list);
+/* The sample's splits and merges. */
+json_t *top_describe_sharding(const struct cloud *cloud, const struct top_sample *sample);
 
 #endif

@@ -26,7 +26,8 @@ struct top_sample *top_sample_new(void)
     if (!sample)
         return NULL;
     sample->names = json_object();
-    return sample->names ? sample : top_sample_free(sample);
+    sample->sharding = json_array();
+    return sample->names && sample->sharding ? sample : top_sample_free(sample);
 }
 
 struct top_sample *top_sample_free(struct top_sample *sample)
@@ -36,6 +37,7 @@ struct top_sample *top_sample_free(struct top_sample *sample)
     for (uint32_t list = 0; list < TOP_LISTS; list++)
         free(sample->lists[list].at);
     json_decref(sample->names);
+    json_decref(sample->sharding);
     free(sample);
     return NULL;
 }
@@ -153,7 +155,8 @@ static void add_waits(struct flow_waits *sum, const json_t *encoded)
 
 json_t *top_sample_encode(const struct top_sample *sample)
 {
-    json_t *message = json_pack("{s:[], s:O}", "classes", "names", sample->names);
+    json_t *message =
+        json_pack("{s:[], s:O, s:O}", "classes", "names", sample->names, "sharding", sample->sharding);
     bool failed = sample->failed;
     char key[TOP_KEY_TEXT_MAX];
 
@@ -193,6 +196,9 @@ void top_sample_add_message(struct top_sample *sample, const json_t *message)
 {
     top_add_message_classes(sample->classes, message);
     json_object_update_missing(sample->names, json_object_get(message, "names"));
+    const json_t *moves = json_object_get(message, "sharding");
+    for (size_t i = 0; i < json_array_size(moves) && i < TOP_SAMPLE_MOVES_MAX; i++)
+        sample->failed |= json_array_append(sample->sharding, json_array_get(moves, i)) != 0;
     for (enum top_list list = 0; list < TOP_LISTS; list++) {
         json_t *users = json_object_get(message, top_list_name(list));
         void *at = json_object_iter(users);

@@ -12,6 +12,7 @@ enum top_list { TOP_PROJECTS, TOP_VOLUMES, TOP_BUCKETS, TOP_IMAGES, TOP_JOBS, TO
 enum {
     TOP_SAMPLE_ROWS_MAX =
         400, /* Of each list in a message, which then fits RPC_HEAD_MAX with the longest names. */
+    TOP_SAMPLE_MOVES_MAX = 32, /* Splits and merges in a message. */
     TOP_KEY_TEXT_MAX = 17
 };
 
@@ -26,8 +27,9 @@ struct top_sample {
         struct top_user *at;
         size_t count, capacity;
     } lists[TOP_LISTS];
-    json_t *names; /* By top_key_text(): [project ID, subject's name]. */
-    bool failed;   /* Memory ran out, so users are missing. */
+    json_t *names;    /* By top_key_text(): [project ID, subject's name]. */
+    json_t *sharding; /* The splits and merges, as in the message. */
+    bool failed;      /* Memory ran out, so users are missing. */
 };
 
 struct top_sample *top_sample_new(void);

@@ -72,6 +72,9 @@ static json_t *describe_cluster(const struct gathering *gathering, bool with_ten
         if (with_tenants || list == TOP_JOBS)
             failed |= json_object_set_new(report, top_list_name(list),
                                           top_describe_list(gathering->cloud, sample, list)) != 0;
+    if (with_tenants)
+        failed |=
+            json_object_set_new(report, "sharding", top_describe_sharding(gathering->cloud, sample)) != 0;
     if (!failed)
         return report;
     json_decref(report);

@@ -6,10 +6,9 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "base/progress.h"
-#include "base/uuid.h"
 #include "storage/gc/gc_cut.h"
 #include "storage/gc/gc_private.h"
+#include "storage/gc/gc_sharding_job.h"
 #include "storage/row/row_pieces.h"
 #include "storage/row/row_store_private.h"
 
@@ -21,6 +20,7 @@ enum {
     STALE_MS = 2000,         /* Of a range that stays closed. */
     SPREAD_MAX = 16,         /* The limit rises from so many pieces on at the latest, so that the map lasts for billions of rows. */
     AGE_SAMPLE_ROWS = 64,    /* Whose ages tell whether names ascend. */
+    OVERDUE_FACTOR = 2,      /* Of its limit: a piece that cannot be split is then a matter for health. */
     TARGET_CANDIDATES = 8,   /* Ids among which a new piece gets the best placed. */
     JOIN_TOMBSTONES = 10000  /* A piece with more waits for their purge, or each merge would copy them again. */
 };
@@ -355,12 +355,27 @@ WAITS static int plan_any(struct gc *gc, const struct piece *p, struct plan *pla
     return p->slot == 0 && p->at > 0 && p->count <= p->limits.rows / 8 ? plan_join(gc, p, plan) : -ENOENT;
 }
 
-static void begin_sharding(const struct gc *gc, const struct piece *p)
+/* Not without a configuration, which would say how it is divided, nor while it is being deleted. */
+static bool may_change(const struct piece *p)
 {
-    char id[UUID_TEXT_MAX];
+    return p->limits.rows && !ballot_is_zero(p->here.config) && !(p->here.config_flags & ROW_FLAG_SEALED);
+}
 
-    uuid_text(p->root.id, id);
-    progress_begin(gc->env, "sharding", "index %s on drive %u", id, p->d->device->id);
+static struct sharding_job describe_job(const struct gc *gc, const struct piece *p)
+{
+    return (struct sharding_job) { .env = gc->env, .device = p->d->device, .piece = p->id, .rows = p->count / 2,
+                                   .overdue = p->count / OVERDUE_FACTOR > row_limit(p) };
+}
+
+/* 'rc' keeps the piece from being split at all. Health hears of that once the piece is far above its limit. */
+WAITS static void note_obstacle(const struct gc *gc, const struct piece *p, int rc)
+{
+    struct sharding_job job = describe_job(gc, p);
+
+    if (!job.overdue || !may_change(p) || !is_first_in_service(gc, p))
+        return;
+    sharding_job_begin(&job);
+    sharding_job_end(&job, rc);
 }
 
 /* 0: something moved, and there may be more. */
@@ -370,12 +385,22 @@ WAITS static int divide(struct gc *gc, const struct piece *p)
     int         rc = plan_any(gc, p, &plan);
 
     if (rc == 0) {
+        struct sharding_job job = describe_job(gc, p);
+
+        job.merge = !plan.move.fresh;
+        job.rows = plan.rows;
         plan.move.device = p->d->device->id;
         plan.move.step = gc->o.piece_step;
         plan.move.stop = &p->d->device->rows->closing;
-        begin_sharding(gc, p);
+        sharding_job_begin(&job);
         rc = row_pieces_move(gc->o.rows, &p->root, p->config, &plan.move, TASK_FOREVER);
-        progress_end(rc == -E_LIMIT ? 0 : rc, NULL, PROGRESS_RETRY_S);
+        sharding_job_end(&job, rc);
+    } else if (rc != -ENOENT) {
+        note_obstacle(gc, p, rc);
+    } else if (p->division || p->count > p->limits.rows / 2) {   /* Another replica may have done what failed here. */
+        struct sharding_job job = describe_job(gc, p);
+
+        sharding_job_drop(&job);
     }
     counter_add(gc_pieces_joined, rc == 0 && !plan.move.fresh);
     counter_add(gc_pieces_split, rc == 0 && plan.move.fresh);
@@ -441,12 +466,6 @@ WAITS static int measure(struct gc *gc, struct piece *p)
     return rc;
 }
 
-/* Not without a configuration, which would say how it is divided, nor while it is being deleted. */
-static bool may_change(const struct piece *p)
-{
-    return p->limits.rows && !ballot_is_zero(p->here.config) && !(p->here.config_flags & ROW_FLAG_SEALED);
-}
-
 /* A drive that looks at a move is not at work on it. A wrong clock only costs the copy. */
 WAITS static void end_stale_move(struct gc *gc, const struct piece *p)
 {
@@ -477,6 +496,9 @@ WAITS static int tend_piece(struct gc *gc, struct piece *p)
         gc_cut_tend(gc, p->d->device, &p->root, p->division, p->slot);
     if (pieces_moving(map))
         end_stale_move(gc, p);
+    /* The count of a move's source, or of a piece that has left the map, is about to fall. */
+    if ((rc || pieces_moving(map)) && !exports && p->at < map->n_pieces)
+        note_obstacle(gc, p, rc ? rc : -E_STALE);
     if (rc || pieces_moving(map) || p->at == map->n_pieces || measure(gc, p) || !may_change(p))
         return -ENOENT;
     return divide(gc, p);

@@ -190,7 +190,7 @@ WAITS static int catch_up(struct mover *m)
         uint64_t copied = t->copied;
         int      rc = copy_round(m);
 
-        progress_add_bytes(t->copied - copied);
+        progress_add_rows(t->copied - copied);
         if (rc == 0 && !t->closed && env_now(m->client->env) >= m->renewed_at + ROW_PIECES_LEASE_MS / 3 * NS_PER_MS)
             rc = take_step(m, COPY);
         if (rc || t->complete)

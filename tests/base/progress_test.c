@@ -128,6 +128,24 @@ WAITS static void turns_and_pauses_do_not_count(struct fixture *f)
     pass_minutes(2);
 }
 
+WAITS static void a_split_that_starts_over_is_named_though_its_container_grows(struct fixture *f)
+{
+    for (uint64_t i = 1; i <= PROGRESS_FUTILE_MAX + STALLED_MINUTES; i++) {
+        begin(f);
+        assert_int_equal(progress_list_described(&f->env.env, &f->seen, 1), i > 1);
+        progress_describe("split", SLICE("AUTH_p"), SLICE("a\033b"), 1000);
+        progress_add_rows(1000 * i);
+        fail_attempt(PROGRESS_RETRY_S);
+        pass_minutes(1);
+    }
+    assert_true(is_named(f));
+    assert_int_equal(f->seen.code, -EIO);
+    assert_string_equal(f->seen.detail.container, "a?b");
+    assert_int_equal(f->seen.detail.rows_expected, f->seen.detail.rows_done);
+    pass_minutes(2);
+    assert_int_equal(progress_list_described(&f->env.env, &f->seen, 1), 0);
+}
+
 WAITS static void test_task(void *arg)
 {
     struct fixture *f = arg;
@@ -170,6 +188,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {CASE(a_slow_job_is_not_named_but_a_hung_one_is),
                                        CASE(starting_over_is_no_progress),
+                                       CASE(a_split_that_starts_over_is_named_though_its_container_grows),
                                        CASE(resuming_is_progress),
                                        CASE(rare_attempts_are_named_until_they_cease),
                                        CASE(turns_and_pauses_do_not_count),

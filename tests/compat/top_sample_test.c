@@ -37,6 +37,25 @@ static void top_sample__of_two_nodes_add_up(void **state)
     top_sample_free(sample);
 }
 
+static void top_sample__has_the_moves_of_each_node(void **state)
+{
+    static const char with_move[] =
+        "{\"sharding\":[{\"action\":\"split\",\"account\":\"AUTH_p\",\"container\":\"photos\","
+        "\"subject\":\"shard 7\",\"node\":2,\"rows_copied\":5,\"rows_expected\":9,\"error\":\"\"}]}";
+    struct top_sample *sample = top_sample_new();
+    json_t *older = json_loads(fixed, 0, NULL), *newer = json_loads(with_move, 0, NULL);
+
+    (void)state;
+    top_sample_add_message(sample, older);
+    top_sample_add_message(sample, newer);
+    json_t *again = top_sample_encode(sample);
+    assert_true(json_equal(json_object_get(again, "sharding"), json_object_get(newer, "sharding")));
+    json_decref(older);
+    json_decref(newer);
+    json_decref(again);
+    top_sample_free(sample);
+}
+
 static void top_sample__keys_and_method_stay(void **state)
 {
     (void)state;
@@ -49,6 +68,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(top_sample__of_two_nodes_add_up),
+        cmocka_unit_test(top_sample__has_the_moves_of_each_node),
         cmocka_unit_test(top_sample__keys_and_method_stay),
     };
 

@@ -20,11 +20,18 @@ interface ClassLoad {
     drive_wait: Wait
     link_wait: Wait
 }
-interface User extends Rates {
+interface Named {
     name: string | null
     id?: string | null
     project?: string | null
     server_id?: string
+}
+type User = Named & Rates
+interface ShardMove extends Named {
+    action: 'split' | 'merge'
+    rows_copied: number
+    rows_expected: number
+    error: string | null
 }
 // A node has rates only if it is counted.
 interface NodeLoad extends Rates {
@@ -36,13 +43,14 @@ interface Report extends Record<'projects' | 'jobs' | 'volumes' | 'buckets' | 'i
     seconds: number
     classes: ClassLoad[]
     nodes: NodeLoad[]
+    sharding?: ShardMove[]
 }
 
 const perSecond = (rate: number): string => `${bytes(Math.round(rate))}/s`
 const milliseconds = (us?: number): string => (us === undefined ? '-' : `${number(us / 1000, 2)} ms`)
 const nodeName = (node: NodeLoad): string => node.name || String(node.id)
 
-function userName(user: User): string {
+function userName(user: Named): string {
     const name = user.name ?? user.id ?? t('ops.topUnknown')
     const own = user.server_id ? t('ops.topServerDisk', { name }) : name
     return user.project ? `${own} (${user.project})` : own
@@ -63,6 +71,30 @@ const waitColumns: Column<ClassLoad>[] = [
     { word: 'ops.topLinkMean', right: true, minor: true, value: row => milliseconds(row.link_wait?.mean_us) },
     { word: 'ops.topLinkP99', right: true, value: row => milliseconds(row.link_wait?.p99_us) },
 ]
+
+const moveColumns: Column<ShardMove>[] = [
+    { word: 'name', wide: true, value: userName },
+    { word: 'ops.topAction', value: row => t(row.action === 'split' ? 'ops.topSplit' : 'ops.topMerge') },
+    {
+        word: 'ops.topCopied',
+        right: true,
+        value: row => `${number(row.rows_copied)} / ${number(row.rows_expected)}`,
+    },
+    { word: 'ops.topFailure', value: row => row.error ?? '-' },
+]
+
+function MoveList({ rows }: { rows: ShardMove[] }) {
+    if (!rows.length) return null
+    return (
+        <List
+            word="ops.topSharding"
+            rows={rows}
+            id={row => String(rows.indexOf(row))}
+            title={userName}
+            columns={moveColumns}
+        />
+    )
+}
 
 function RateList<T extends Rates>({ word, rows, name }: { word: Word; rows: T[]; name: (row: T) => string }) {
     if (!rows.length) return null
@@ -104,6 +136,7 @@ function Lists({ report }: { report: Report }) {
             {lists.map(([word, rows]) => (
                 <RateList key={word} word={word} rows={rows.slice(0, ROWS_SHOWN)} name={userName} />
             ))}
+            <MoveList rows={report.sharding ?? []} />
             <RateList word="ops.machines" rows={nodes('counted')} name={nodeName} />
         </>
     )

@@ -453,9 +453,25 @@ static void job_stalled(struct cloud_model *m)
     struct told_faults told = {0};
 
     quiet_with(m, FACTS(.told = &told));
-    told.jobs = &(struct told_job){NULL, 2, 960, "scrub", "drive 4", "it broke"};
+    told.jobs = &(struct told_job){NULL, 2, 960, "scrub", "drive 4", "it broke", -EIO, "", "", ""};
     judge(m, FACTS(.told = &told), "job_stalled WARN",
           "the scrub of drive 4 on node 2 has made no progress for 16 minutes: it broke");
+}
+
+static void job_stalled__names_the_bucket_of_a_split(struct cloud_model *m)
+{
+    struct told_job job = {NULL,       2,    960,     "sharding", "shard 7",
+                           "it broke", -EIO, "split", "AUTH_p",   "photos"};
+    struct told_faults told = {.jobs = &job};
+
+    judge(m, FACTS(.told = &told), "job_stalled WARN",
+          "the split of bucket photos in project p (shard 7) on node 2 has made no progress for 16 minutes: "
+          "it");
+    judge(m, FACTS(.told = &told), "job_stalled WARN", "bring back or replace");
+    job.code = -E_LIMIT;
+    judge(m, FACTS(.told = &told), "job_stalled WARN", "raise the setting shard-rows");
+    job.container = "";
+    judge(m, FACTS(.told = &told), "job_stalled WARN", "the split of shard 7 on node 2");
 }
 
 static void rebuild_held_back_and_maintenance(struct cloud_model *m)
@@ -813,6 +829,7 @@ int main(void)
         ON_THREE_MACHINES(repair_paused),
         ON_THREE_MACHINES(repair_stalled),
         ON_THREE_MACHINES(job_stalled),
+        ON_THREE_MACHINES(job_stalled__names_the_bucket_of_a_split),
         ON_THREE_MACHINES(rebuild_held_back_and_maintenance),
         ON_THREE_MACHINES(class_too_small),
         ON_THREE_MACHINES(scrub_overdue),

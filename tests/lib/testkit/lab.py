@@ -77,13 +77,22 @@ class Lab(contextlib.ExitStack):
         self.callback(lambda: process.process and process.process.poll() is None and process.kill())
         return machine
 
-    def form(self, machines, *options, roles='storage'):
+    def form(self, machines, *options, roles='storage', settings=None):
+        def configure(machine):
+            lines = ''.join(f'{name} = {value}\n' for name, value in (settings or {}).items())
+            with open(machine.config, 'r+') as config:
+                text = config.read().replace('[self]\n', '[self]\n' + lines)
+                config.seek(0)
+                config.write(text)
+
         first = machines[0]
         self.token = first.init('--machines', str(len(machines)), *options)
+        configure(first)
         started = [start(first)]
         until('the first one serves', lambda: 'event=cloud.waiting for=machines' in first.log(), 90)
         for machine in machines[1:]:
             machine.join(self.token, '--roles', roles)
+            configure(machine)
             started.append(start(machine))
             if 'control' in roles:
                 until(machine.name + ' votes', lambda: 'has all changes, and a vote' in machine.log(), 90)
