@@ -469,6 +469,8 @@ static int check(const struct cli_command *command, struct bench *b)
             return cli_usage(command, "--header cannot add x-amz- headers: they would not be signed");
     if (o->prefix[strcspn(o->prefix, " %?#&\r\n")] || strlen(o->prefix) > 256)
         return cli_usage(command, "--prefix must be short and need no escaping");
+    if (o->scatter && b->op == BENCH_LIST)
+        return cli_usage(command, "--scatter does not go with --op list");
     if (o->policy && (strpbrk(o->policy, "\r\n") || strlen(o->policy) > 128))
         return cli_usage(command, "--policy is not a policy's name");
     if (b->op == BENCH_MIXED && o->objects == 0)
@@ -518,6 +520,7 @@ int cmd_bench(int argc, char **argv)
         { "sequential", CLI_BOOL, NULL, "get, head: read the objects in order; each once, unless --secs or --count is given", &o->sequential, 0, 0 },
         { "ledger", CLI_STRING, "FILE", "put: append acknowledged object numbers to FILE; get, head, delete: use the objects in FILE", &o->ledger, 0, 0 },
         { "prefix", CLI_STRING, "TEXT", "object name prefix, followed by ten digits (default: o)", &o->prefix, 0, 0 },
+        { "scatter", CLI_BOOL, NULL, "scatter the names over all ten digits, so that they do not ascend", &o->scatter, 0, 0 },
         { "limit", CLI_U64, "N", "list: entries per page (default: 1000)", &o->limit, 1, 10000 },
         { "policy", CLI_STRING, "NAME", "storage policy for a new Swift container", &o->policy, 0, 0 },
         { "create", CLI_BOOL, NULL, "put, mixed: create the container first (default: on)", &o->create, 0, 0 },

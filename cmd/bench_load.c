@@ -59,6 +59,14 @@ static uint64_t bench_content(const struct bench *b, uint64_t number, uint32_t g
     return mix(number + mix(b->options.seed + ((uint64_t)generation << 32) + 1)) % BENCH_POOL_BYTES;
 }
 
+/* The ten digits of an object's name. The factor shares no divisor with 10^10, so no two numbers get the same digits. */
+static uint64_t name_digits(const struct bench *b, uint64_t number)
+{
+    if (!b->options.scatter)
+        return number;
+    return (uint64_t)((__uint128_t)number * UINT64_C(6180339887) % UINT64_C(10000000000));
+}
+
 static bool md5_matches(const struct bench *b, uint64_t at, const char *etag)
 {
     unsigned char digest[EVP_MAX_MD_SIZE];
@@ -155,7 +163,8 @@ WAITS static int operate(struct worker *w, enum bench_op op, uint64_t number, ui
     if (call.has_body)
         call.headers = "Content-Type: application/octet-stream\r\n";
     if (op != BENCH_LIST)
-        snprintf(w->path, sizeof w->path, "%s/%s%010llu", b->target.path, b->options.prefix, (unsigned long long)number);
+        snprintf(w->path, sizeof w->path, "%s/%s%010llu", b->target.path, b->options.prefix,
+                 (unsigned long long)name_digits(b, number));
 
     int64_t begun = env_now(b->env);
     int     rc = bench_call(&w->client, &call, &answer);

@@ -30,7 +30,7 @@ struct bench_options {
     const char *url, *token, *auth_url, *user, *key, *op, *container, *prefix, *policy, *ca, *size_text, *ledger;
     const char *s3_key, *s3_secret, *region;
     uint64_t    size, concurrency, seconds, count, objects, start, seed, limit, timeout_s;
-    bool        verify, json, sequential, create, progress, insecure;
+    bool        verify, json, sequential, create, progress, insecure, scatter;
     struct cli_list headers, pids;
 };
 

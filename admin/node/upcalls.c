@@ -1,5 +1,6 @@
 /* admin/node/upcalls.c - what the background work of drives needs to know of objects and virtual disks. */
 #include "admin/services.h"
+#include "base/timer_override.h"
 #include "cluster/cluster_survey.h"
 #include "cluster/drive_detect.h"
 #include "cluster/drives/drives.h"
@@ -108,6 +109,7 @@ static int start_background(struct cloud_loop *loop, void *arg)
         .churns = disk_cleaned_row,
         .piece_limits = gc_piece_limits,
         .expires_plainly = gc_expires_plainly,
+        .purge_age_ms = timer_override_s("purge-age", GC_PURGE_AGE_MS / 1000) * 1000,
         .grace_ms = cloud->plan->gc_grace_s * 1000,
     };
     struct mend_options mending = {

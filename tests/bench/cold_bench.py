@@ -22,6 +22,7 @@ from pathlib import Path
 
 from counters import timed
 from method import TURNS, Plan, alternate, run_rows
+from sharding import await_sharding
 from systems import releases, run_load
 from testkit.cloud import PROGRAM, Cloud, check
 
@@ -31,8 +32,7 @@ TEN_MILLION = sys.argv[1:] == ['ten-million']
 OBJECT_BYTES = int(os.environ.get('OBJECT_BYTES', '1024' if TEN_MILLION else '4096'))
 PAGE_CACHES = ('dropped',) if TEN_MILLION else ('kept', 'dropped')   # Ten million objects exceed the page cache.
 WRITERS = 64 if TEN_MILLION else 16
-# The bucket stays in one shard, because the moves of a split would count as the CPU time of GETs.
-CLOUD_OPTIONS = ['--no-compute', '--no-access-log', f'--shard-rows={10 * OBJECTS + 1000000}']
+CLOUD_OPTIONS = ['--no-compute', '--no-access-log']
 DISK_BYTES = 3 * OBJECT_BYTES + 2048   # For each object.
 GETS, PAGE = min(50000, OBJECTS // 20), min(1000, OBJECTS // 100)
 FILL_ROUNDS, LIST_TURN_S = TURNS or 20, 0.1
@@ -171,6 +171,7 @@ def rows(programs_by_size):
             by_size[objects] = {name: stack.enter_context(Cloud(*CLOUD_OPTIONS, program=program))
                                 for name, program in programs.items()}
             yield fill(by_size[objects], objects)
+            await_sharding([by_size[objects]['ringstack']])   # A split would count as the CPU time of GETs.
             for cloud in by_size[objects].values():
                 cloud.process.stop()
         for page_cache in PAGE_CACHES:

@@ -248,13 +248,34 @@ def test_hard_disks():
 def cold_lines():
     cpu = {10: 100, 100: 120}
     return ([{'case': 'fill', 'objects': objects, 'write_amplification': 7} for objects in cpu]
-            + [{'case': 'get', 'page_cache': how, 'cpu_us': [us, us]}
+            + [{'case': 'get', 'page_cache': how, 'cpu_us': [us, us], 'costs': {'ringstack': {'ios': us / 100}}}
                for how in ('kept', 'dropped') for us in cpu.values()])
 
 
 def test_sizes():
     """the CPU time of a GET in the larger cloud is compared with that in the smaller"""
     check('kept | 0.10 | 0.12 | 1.20 (1.20 to 1.20) |\n' in page_from(tables.TABLES, cold=cold_lines())[0])
+    check('per GET, page cache dropped | 1.0 | 1.2 |  |\n' in page_from(tables.TABLES, cold=cold_lines())[0])
+
+
+def test_large_bucket():
+    """each order of names has its column, and a goal that it misses names that order"""
+    def lines(last_per_s):
+        times = {'put_without': {'p99_ms': 10}, 'put_during': {'p99_ms': 20}, 'get_without': {'p99_ms': 4}}
+        return [{'phase': 'fill', 'tenth': 0, 'per_s': 1000},
+                {'phase': 'fill', 'tenth': 9, 'per_s': last_per_s, 'objects': 50000},
+                {'phase': 'splits', 'seconds': 12, 'shards': 8}, {'phase': 'list', 'per_s': 90000},
+                {'phase': 'empty', 'per_s': 5000}, {'phase': 'beside the fill', **times},
+                {'phase': 'merges'}, {'phase': 'last page', 'names': 1000, 'rows': 3000},
+                {'phase': 'empty page', 'names': 0, 'rows': 200000}]
+    results = tables.Results('')
+    results.lines = {'bucket-random': lines(800), 'bucket-ascending': lines(790)}.get
+    results.require_passed = mock.Mock()
+    text = tables.bucket_table(results)
+    check('last tenth | 800 | 790 | ascending, **missed** |' in text, text)
+    check('PUT: p99 ms without and during splits | 10, 20 | 10, 20 | all, met |' in text, text)
+    check('GET: p99 ms without and during splits | 4.0, no request | 4.0, no request |  |' in text, text)
+    check('empty bucket | 200,000 | 200,000 | random, ascending, **missed** |' in text, text)
 
 
 def test_longest_pause():

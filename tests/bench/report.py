@@ -1,7 +1,7 @@
 #!/usr/bin/env tests/python
 """Writes the tables of docs/performance.md and the README's chart from the results of one `make bench`.
 
-    tests/bench/report.py RESULTS_DIRECTORY [failover|neighbour|hard-disks|ten-million]
+    tests/bench/report.py RESULTS_DIRECTORY [failover|neighbour|hard-disks|bucket|queue|cold|ten-million]
 
 With the name of a part, it writes only that part's tables.
 Each table replaces what stands between <!-- bench:NAME --> and <!-- /bench -->. The page gets the figures.
@@ -13,13 +13,13 @@ import sys
 from pathlib import Path
 
 from chart import draw
-from tables import (BLOCK_CASES, FAILOVER_TABLES, NEIGHBOUR_TABLES, PAGE, SIZES, TABLES, TEN_MILLION_TABLES, Missing,
-                    MixedCommits, Results, multiple, number, rewrite, verdict_table)
+from tables import (BLOCK_CASES, COLD_TABLES, FAILOVER_TABLES, NEIGHBOUR_TABLES, PAGE, SIZES, TABLES,
+                    TEN_MILLION_TABLES, Missing, MixedCommits, Results, multiple, number, rewrite, verdict_table)
 from verdict import complaints
 
 CHART = PAGE.parent / 'pictures/performance.svg'
 GROUPS = {'failover': FAILOVER_TABLES, 'neighbour': NEIGHBOUR_TABLES, 'ten-million': TEN_MILLION_TABLES,
-          'hard-disks': {'hard-disks': TABLES['hard-disks']}}
+          'cold': COLD_TABLES, **{name: {name: TABLES[name]} for name in ('hard-disks', 'bucket', 'queue')}}
 COMPARED = ('minio', 'seaweedfs', 'block', 'tls', 'stream', 'loops', 'cold')   # With the previous release.
 
 

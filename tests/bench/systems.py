@@ -92,9 +92,10 @@ class OneProcess(System):
 
 
 class Cluster(System):
-    def __init__(self, lab, tls=False, policy='ec-4-2', program=PROGRAM):
+    def __init__(self, lab, tls=False, policy='ec-4-2', program=PROGRAM, settings=None):
         self.machines = [lab.machine(name, 0, 0, program=program) for name in 'abc']
-        lab.form(self.machines, '--policies', policy, *(['--https'] if tls else []), roles='control storage proxy')
+        lab.form(self.machines, '--policies', policy, *(['--https'] if tls else []), roles='control storage proxy',
+                 settings=settings)
         self.port = self.machines[0].base + 1
         self.ca = Path(self.machines[0].data, 'tls/ca.pem') if tls else None
         self.take_keys(self.machines[0].data)

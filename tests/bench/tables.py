@@ -35,6 +35,10 @@ WORKS = {'uploads': 'Uploads', 'downloads': 'Downloads', 'copy': "A volume's cop
          'scrub': 'A scrub', 'rebuild': 'A rebuild'}
 SMALL_REQUESTS = {'write': 'Write', 'read': 'Read', 'get': 'GET'}
 MEDIAN_GOAL, P99_GOAL, P99_GOAL_MS, BULK_SHARE_GOAL = 3, 5, 20, 0.7   # The first two are multiples of the idle time.
+LAST_RATE_GOAL, CATCH_UP_GOAL_S, SHARDING_P99_GOAL = 0.8, 60, 2
+ROWS_PER_NAME_GOAL, ROWS_PER_PAGE_GOAL = 3, 100
+COLD_IOS_GOAL = 1.3
+ORDERS = ('random', 'ascending')
 LINK_SHARE_GOAL, SENT_GOAL = 0.8, 1.2
 NOT_MEASURED = 'The run on this page did not measure this.\n'
 BLOCK_CASES = {('randwrite', '4k', 1): 'Durable 4 KiB writes, QD 1', ('randread', '4k', 1): '4 KiB reads, QD 1',
@@ -303,6 +307,9 @@ def restart_table(results, part, *page_caches):
         rows.append([f'CPU ms per GET, page cache {page_cache}', *(number(statistics.median(us) / 1000) for us in cpu),
                      '{:.2f} ({:.2f} to {:.2f})'.format(*step),
                      judged(RESTART_RATIO_GOAL, step[0] <= RESTART_RATIO_GOAL)])
+    ios = [line['costs']['ringstack']['ios'] for line in results.all(part, 2, case='get', page_cache='dropped')]
+    rows.append(['Drive I/Os per GET, page cache dropped', *('not counted' if n is None else number(n) for n in ios),
+                 '', '' if ios[1] is None else judged(COLD_IOS_GOAL, ios[1] <= COLD_IOS_GOAL)])
     return table(['Measurement', *(f'{fill["objects"]:,} objects' for fill in fills),
                   'Ratio for ten times the objects (interval)', 'Goal'], rows)
 
@@ -312,6 +319,54 @@ def listing_table(results):
     return table(['Objects deleted', 'First page, ms', 'Page across the range, ms', 'Last page, ms'],
                  [[f'{line["deleted"]:,}', *(number(line[page]) for page in pages)]
                   for line in results.all('cold', 2, case='list')])
+
+
+def bucket_table(results):
+    def column(order):
+        """By the row's title: the cell, and whether its goal is met."""
+        def phase(name, **labels):
+            return results.one('bucket-' + order, phase=name, **labels)
+
+        def page(line):
+            met = line['rows'] <= ROWS_PER_NAME_GOAL * line['names'] + ROWS_PER_PAGE_GOAL
+            return f'{line["rows"]:,}', met
+
+        def p99(line, kind):
+            without, during = (line.get(f'{kind}_{when}', {}).get('p99_ms') for when in ('without', 'during'))
+            text = ', '.join('no request' if ms is None else number(ms) for ms in (without, during))
+            return text, None if None in (without, during) else during <= SHARDING_P99_GOAL * without
+
+        first, last, splits = phase('fill', tenth=0), phase('fill', tenth=9), phase('splits')
+        errors = sum(line.get('errors', 0) for line in results.lines('bucket-' + order))
+        deletes = statistics.harmonic_mean(line['per_s'] for line in results.some('bucket-' + order, phase='empty'))
+        return {'Objects': (f'{last["objects"]:,}', None),
+                'PUTs a second, first tenth': (number(first['per_s']), None),
+                'PUTs a second, last tenth': (number(last['per_s']), last['per_s'] >= LAST_RATE_GOAL * first['per_s']),
+                'Seconds until the last split ends': (f'{splits["seconds"]:.0f}', splits['seconds'] <= CATCH_UP_GOAL_S),
+                'Shards': (str(splits['shards']), None),
+                'Names listed a second': (number(phase('list')['per_s']), None),
+                'Objects deleted a second': (number(deletes), None),
+                **{f'{title}: p99 ms without and during {moves}': p99(phase(load), kind)
+                   for moves, load in (('splits', 'beside the fill'), ('merges', 'merges'))
+                   for kind, title in (('put', 'PUT'), ('get', 'GET'), ('page', 'Page'))},
+                'Rows read to list the last 1,000 objects': page(phase('last page')),
+                'Rows read to list the empty bucket': page(phase('empty page')),
+                'Failed requests': (str(errors), errors == 0)}
+
+    def goal(cells):
+        missed = [order for order, (_, met) in zip(ORDERS, cells) if met is False]
+        return judged(', '.join(missed) or 'all', not missed) if any(met is not None for _, met in cells) else ''
+    columns = [column(order) for order in ORDERS]
+    rows = {title: [cells[title] for cells in columns] for title in columns[0]}
+    return table(['Measurement', *(f'{order.capitalize()} names' for order in ORDERS), 'Goal'],
+                 [[title, *(text for text, _ in cells), goal(cells)] for title, cells in rows.items()])
+
+
+def queue_table(results):
+    return table(['Objects deleted before', 'Ringstack', 'MinIO', 'Multiple (interval)', 'Rows read'],
+                 [[f'{line["deleted"]:,}', *(number(rate(line, name, 'minio')) for name in ('ringstack', 'minio')),
+                   with_interval(ratios(line['rounds'], 'minio')), f'{line["rows"]:,}']
+                  for line in results.all('queue', 2)])
 
 
 def failover_table(results):
@@ -348,13 +403,13 @@ NEIGHBOUR_TABLES = {'neighbour-loopback': [neighbour_table, 'neighbour-loopback'
                     'neighbour-limited': [neighbour_table, 'neighbour-limited'], 'idle-rebuild': [idle_rebuild_table],
                     'neighbour-postgres': [postgres_neighbour_table]}
 FAILOVER_TABLES = {'failover': [failover_table], 'reload': [reload_table], 'barrier': [barrier_table]}
+COLD_TABLES = {'restart': [restart_table, 'cold', 'kept', 'dropped'], 'listing': [listing_table]}
 TABLES = {'machine': [machine_table], 'minio': [object_table, 'minio'], 'seaweedfs': [object_table, 'seaweedfs'],
           'disk-share': [disk_share_table], 'tls': [tls_table],
           'stream': [stream_table], 'hard-disks': [hard_disk_table],
           'dropped': [cold_table, 'dropped'], 'cold': [cold_table, 'cold'], 'block': [block_table],
           'postgres': [postgres_table], 'spread': [spread_table], 'control': [control_table],
-          'restart': [restart_table, 'cold', 'kept', 'dropped'], 'listing': [listing_table],
-          **NEIGHBOUR_TABLES, **FAILOVER_TABLES}
+          'bucket': [bucket_table], 'queue': [queue_table], **COLD_TABLES, **NEIGHBOUR_TABLES, **FAILOVER_TABLES}
 TEN_MILLION_TABLES = {'ten-million': [restart_table, 'ten-million', 'dropped']}
 
 

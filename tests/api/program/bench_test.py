@@ -179,6 +179,12 @@ def main():
     check('deletes', bench(store, '--op', 'delete', '--objects', '250', '--prefix', 'l')['status'], {'204': 250})
     check('deletes', sum('/l0' in k for k in store.objects), 0)
 
+    scattered = ('--objects', '100', '--size', '1', '--prefix', 'r', '--scatter')
+    bench(store, '--op', 'put', *scattered)
+    names = [k.rpartition('/r')[2] for k in store.objects if '/r' in k]
+    check('scattered names', (len(names), len({name[0] for name in names})), (100, 10))
+    check('scattered gets', bench(store, '--op', 'get', '--sequential', *scattered)['verified'], 100)
+
     mixed = ('--op', 'mixed', '--objects', '40', '--size', '100', '--count', '1500', '--prefix', 'm')
     result = bench(store, *mixed)
     check('mixed', (result['ops'], result['errors']), (1500, 0))
