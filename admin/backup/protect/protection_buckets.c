@@ -3,6 +3,7 @@
 #include <xxhash.h>
 
 #include "base/schedule/flow_usage.h"
+#include "base/counter.h"
 #include "base/log.h"
 #include "admin/backup/control/control_backups.h"
 #include "admin/backup/protect/protection_private.h"
@@ -12,6 +13,9 @@
 #include "proxy/backup/bucket/catalog.h"
 #include "proxy/backup/bucket/segments.h"
 #include "proxy/object/whereabouts.h"
+
+COUNTER(protection_scans, "Searches for buckets that need a backup.");
+COUNTER(protection_scan_reads, "Buckets that those searches have read.");
 
 /* Where the document of a recovery point waits while the point is made. Nobody would delete one that came back. */
 #define STAGING_CONTAINER "volumebackups"
@@ -204,6 +208,7 @@ WAITS static int scan_container(struct protection *pr, struct scan *scan, const 
     int rc = container_open(pr->cloud->services->objects, account, name, true, protection_deadline(pr), &c,
                             &scan->err);
 
+    counter_inc(protection_scan_reads);
     if (rc == 0)
         rc = read_mark(pr, c, &s.mark, &scan->err);
     const Rs__ProtectionPlan *plan = protection_plan(pr, project);
@@ -514,6 +519,7 @@ int protection_scan_buckets(struct protection *pr)
         rc = scan_each(pr, &scan, protection_ids(&pr->mirror, "account/"), forget_deleted_project);
     if (rc == 0)
         rc = scan_each(pr, &scan, protection_ids(&pr->mirror, "plan/"), forget_deleted_project);
+    counter_inc(protection_scans);
     json_decref(projects);
     json_decref(scan.seen);
     json_decref(scan.quiet);

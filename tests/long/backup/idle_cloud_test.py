@@ -5,25 +5,41 @@ from pathlib import Path
 
 from testkit import idle_cloud
 from testkit.bucket_series import catalog
+from testkit.cinder import Api
 from testkit.cloud import Report, check, counter, payload, until, until_seen
 from testkit.fake_s3 import FakeS3
 from testkit.faulty_site import Clock, faulty_site
+from testkit.keystone import demo_password
 
-COUNT = 100
-ROUND_S = 65    # Holds a scan of the buckets, and several passes over the disks.
-NOTICE_S = 200  # The documented three minutes, and the backup.
+COUNT = 40
+PASSES_S = 25   # Holds two passes over the disks, and two searches for filled ones.
 report, clock = Report(), Clock()
 s3 = FakeS3(clock.now)
 vault = s3.make('vault')
 
 
-def rows_read_in_a_round():
-    """Health's probes read about 40."""
-    def total():
-        return counter(site.cloud, 'row_reads') + counter(site.cloud, 'row_scan_rows')
-    before = total()
-    time.sleep(ROUND_S)
-    return total() - before
+def count(name):
+    return counter(site.cloud, name)
+
+
+def await_scan():
+    """Returns how many buckets the next scan reads."""
+    scans, reads = count('protection_scans'), count('protection_scan_reads')
+    until('a scan', lambda: count('protection_scans') > scans, 180)
+    return count('protection_scan_reads') - reads
+
+
+def rows_read_in_passes():
+    """Health's probes read about 10."""
+    before = count('row_reads')
+    time.sleep(PASSES_S)
+    return count('row_reads') - before
+
+
+def swift(method, path, body=None, **headers):
+    client = site.cloud.client()
+    status = client.raw(method, '/v1/AUTH_' + path, body, {'X-Auth-Token': client.token, **headers})[0]
+    check(status // 100 == 2)
 
 
 def snapshots():
@@ -34,23 +50,27 @@ def snapshots():
 
 
 with faulty_site(clock, s3) as site:
-    with report.test('an idle round reads fewer rows than there are volumes or buckets', essential=True):
-        volumes = idle_cloud.fill(site.cloud, COUNT)
-        site.run('protect', 'start', 'far', '--project', 'admin')
-        until_seen('an idle round', rows_read_in_a_round, lambda rows: rows < COUNT, 0, 4)
-    with report.test('a new object, a deletion, a setting and a new bucket are backed up, and nothing else'):
-        had, swift = snapshots(), site.cloud.client()
-        check(swift.call('PUT', '/bucket-1/new', b'new')[0] == 201)
-        check(swift.call('DELETE', '/bucket-2/object')[0] == 204)
-        check(swift.call('POST', '/bucket-3', headers={'X-Container-Meta-Colour': 'red'})[0] == 204)
-        check(swift.call('PUT', '/late')[0] == 201)
-        wanted = had | {f'bucket-{number}': 2 for number in (1, 2, 3)} | {'late': 1}
-        until_seen('the changes are at the target', snapshots, lambda now: now == wanted, NOTICE_S)
-    with report.test('a change is backed up while the account stays the same'):
-        check(site.cloud.client().call('PUT', '/bucket-4/new', b'new')[0] == 201)
-        until('the change is at the target', lambda: snapshots()['bucket-4'] == 2, NOTICE_S)
-    with report.test('the totals of disks follow a new volume'):
-        needed = counter(site.cloud, 'disk_needed_bytes')
+    admin, demo = site.api.project, Api(site.cloud, 'demo', demo_password(site.cloud)).project
+    with report.test('passes over the disks read fewer rows than there are volumes', essential=True):
+        idle_cloud.fill(site.cloud, COUNT)
+        for name in 'quiet', 'changed':
+            swift('PUT', f'{demo}/{name}')
+        site.run('target', 'set', 'far', '--all-projects')
+        site.run('protect', 'start', 'far', '--all')
+        site.pass_time(600)   # Past the pause between two backups of a bucket.
+        check(await_scan() >= COUNT)   # Their backups have changed them.
+        until_seen('idle passes', rows_read_in_passes, lambda rows: rows < COUNT, 0, 3)
+    with report.test('a scan reads only the buckets that have changed, and they are backed up'):
+        had, needed = snapshots(), count('disk_needed_bytes')
+        swift('PUT', admin + '/bucket-1/new', body=b'new')
+        swift('DELETE', admin + '/bucket-2/object')
+        swift('POST', admin + '/bucket-3', **{'X-Container-Meta-Colour': 'red'})
+        swift('PUT', demo + '/changed/new', body=b'new')
+        swift('PUT', demo + '/late')
         site.filled(payload(1, 8 << 20))
-        until('the volume counts', lambda: counter(site.cloud, 'disk_needed_bytes') >= needed + (8 << 20), 90)
+        check(await_scan() < COUNT / 4)
+        wanted = {name: had[name] + 1 for name in ('bucket-1', 'bucket-2', 'bucket-3', 'changed')} | {'late': 1}
+        until_seen('the changes are at the target', snapshots, lambda now: wanted.items() <= now.items(), 90)
+    with report.test('the totals of disks follow a new volume'):
+        until('the volume counts', lambda: count('disk_needed_bytes') >= needed + (8 << 20), 90)
 report.exit()
