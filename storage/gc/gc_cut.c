@@ -44,11 +44,21 @@ void gc_cut_tend(struct gc *gc, const struct device *device, const struct shard 
     (void)row_cut_sweep(gc->o.rows, root, env_now(gc->env) + SWEEP_MS * NS_PER_MS);
 }
 
-bool gc_cut_left_map(struct device *device, const uint8_t *id)
+/* The range map in this replica's configuration row, or NULL. */
+WAITS static const Rs__ShardPieces *read_own_map(struct device *device, const uint8_t *id,
+                                                 struct arena *arena, struct row_head *ret_head)
 {
     struct row_key key;
     struct slice bytes, name = row_key_make(&key, ROW_KEY_HEAD, id, SLICE_NONE);
-    const Rs__RowValue *value = NULL;
+
+    if (kv_get(device->kv, name, arena, &bytes) || row_head_decode(name, bytes, ret_head))
+        return NULL;
+    const Rs__RowValue *value = row_unpack(&rs__row_value__descriptor, ret_head->meta, arena);
+    return value ? value->pieces : NULL;
+}
+
+bool gc_cut_left_map(struct device *device, const uint8_t *id)
+{
     struct shard_state state;
     struct row_head head;
     struct arena arena;
@@ -57,11 +67,27 @@ bool gc_cut_left_map(struct device *device, const uint8_t *id)
         (state.config_flags & ROW_FLAG_COPY))
         return false;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    if (kv_get(device->kv, name, &arena, &bytes) == 0 && row_head_decode(name, bytes, &head) == 0)
-        value = row_unpack(&rs__row_value__descriptor, head.meta, &arena);
-    const Rs__ShardPieces *map = value ? value->pieces : NULL;
+    const Rs__ShardPieces *map = read_own_map(device, id, &arena, &head);
     bool left =
         map && map->cut && map->cut_state == RS__CUT_STATE__CUT_NONE && map->n_pieces == 1 && map->moves == 0;
     arena_done(&arena);
     return left;
+}
+
+bool gc_piece_is_retired(struct device *device, const uint8_t *id)
+{
+    struct shard_state state;
+    struct row_head head;
+    struct arena arena;
+
+    if (!device->rows || shard_load(device->rows, id, &state) || !(state.config_flags & ROW_FLAG_COPY) ||
+        state.record.count)
+        return false;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    const Rs__ShardPieces *map = read_own_map(device, id, &arena, &head);
+    bool retired = map && pieces_index(map, id) == map->n_pieces &&
+                   !slice_equal(pb_slice(map->moving_target), slice_of(id, SHARD_ID_BYTES)) &&
+                   state.record.hash == row_head_hash(&head, SLICE_NONE);
+    arena_done(&arena);
+    return retired;
 }

@@ -11,5 +11,7 @@ WAITS void gc_cut_tend(struct gc *gc, const struct device *device, const struct 
                        const struct row_division *division, uint8_t slot);
 /* Does the shard have a range map only because of cuts that are over? Asks no other replica. */
 WAITS bool gc_cut_left_map(struct device *device, const uint8_t *id);
+/* Has a merge, or a split that was given up, left nothing of the piece but its configuration? Its ID is never used again. */
+WAITS bool gc_piece_is_retired(struct device *device, const uint8_t *id);
 
 #endif

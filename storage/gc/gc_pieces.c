@@ -21,6 +21,8 @@ enum {
     SPREAD_MAX = 16,         /* The limit rises from so many pieces on at the latest, so that the map lasts for billions of rows. */
     AGE_SAMPLE_ROWS = 64,    /* Whose ages tell whether names ascend. */
     OVERDUE_FACTOR = 2,      /* Of its limit: a piece that cannot be split is then a matter for health. */
+    PAUSE_DOUBLINGS = 7,     /* Of the time between two looks, after failures. */
+    PLAN_SHARE = 20,         /* Plans that come to nothing take one part in so many of the time. */
     TARGET_CANDIDATES = 8,   /* Ids among which a new piece gets the best placed. */
     JOIN_TOMBSTONES = 10000  /* A piece with more waits for their purge, or each merge would copy them again. */
 };
@@ -178,10 +180,10 @@ WAITS static int trim(const struct piece *p)
 
     if (slice_equal(pb_slice(map->moving_target), slice_of(p->id, SHARD_ID_BYTES)))
         return 0;   /* Rows are coming. */
-    if (p->at == map->n_pieces)
-        return row_store_trim(store, p->id, first, SLICE_NONE, p->config);
     if (ballot_compare(p->here.config, p->config) < 0)
         return -E_BEHIND;   /* Also without such rows: who changed the configuration may have died before he announced it. */
+    if (p->at == map->n_pieces)
+        return row_store_trim(store, p->id, first, SLICE_NONE, p->config);
     if (p->at > 0)
         rc = row_store_trim(store, p->id, first, begin_of(p), p->config);
     return rc || end_of(p).size == 0 ? rc : row_store_trim(store, p->id, end_of(p), SLICE_NONE, p->config);
@@ -328,13 +330,15 @@ static bool is_first_in_service(const struct gc *gc, const struct piece *p)
     return true;
 }
 
-/* Pieces that share drives spread nothing, so past that number each further one raises the limit. */
+/* Pieces that share drives spread nothing, so past that number each further one raises the limit. Long names fill the map like more pieces. */
 static uint64_t row_limit(const struct piece *p)
 {
     uint64_t pieces = p->division ? p->division->map->n_pieces : 1, spread = 0;
 
     if (!p->limits.grows || pieces == 1)
         return p->limits.rows;
+    uint64_t by_size = rs__shard_pieces__get_packed_size(p->division->map) * ROW_PIECES_MAX / ROW_PIECES_BYTES_MAX;
+    pieces = by_size > pieces ? by_size : pieces;
     for (uint32_t id = 0; id < ring_device_end(p->root.ring); id++)
         spread += ring_device(p->root.ring, (uint16_t)id) != NULL;
     spread /= ring_replicas(p->root.ring);
@@ -378,12 +382,47 @@ WAITS static void note_obstacle(const struct gc *gc, const struct piece *p, int 
     sharding_job_end(&job, rc);
 }
 
+/* The piece's, or else the one that ends first. */
+static struct gc_pause *find_pause(const struct piece *p)
+{
+    struct gc_pause *first = p->d->pause;
+
+    for (struct gc_pause *pause = p->d->pause; pause < p->d->pause + GC_PAUSES; pause++) {
+        if (memcmp(pause->id, p->id, SHARD_ID_BYTES) == 0)
+            return pause;
+        first = pause->until < first->until ? pause : first;
+    }
+    return first;
+}
+
+/* An attempt scans half of the piece, and may copy it. Returns the pause in seconds. */
+static uint32_t pause_after(const struct gc *gc, const struct piece *p, int rc, int64_t plan_ns)
+{
+    struct gc_pause *pause = find_pause(p);
+    int64_t          ns = rc && p->count > ROW_SCAN_ROWS ? PLAN_SHARE * plan_ns : 0;
+
+    if (rc == 0 || memcmp(pause->id, p->id, SHARD_ID_BYTES) != 0)
+        pause->failures = 0;
+    if (rc && rc != -EAGAIN && rc != -E_STALE) {
+        ns += (gc->o.repair_ms * NS_PER_MS / 4) << pause->failures;
+        pause->failures += pause->failures < PAUSE_DOUBLINGS;
+    }
+    memcpy(pause->id, p->id, SHARD_ID_BYTES);
+    pause->until = env_now(gc->env) + ns;
+    return (uint32_t)(ns / NS_PER_S);
+}
+
 /* 0: something moved, and there may be more. */
 WAITS static int divide(struct gc *gc, const struct piece *p)
 {
-    struct plan plan = { .rows = 0 };
-    int         rc = plan_any(gc, p, &plan);
+    const struct gc_pause *pause = find_pause(p);
+    struct plan            plan = { .rows = 0 };
+    int64_t                began = env_now(gc->env);
 
+    if (began < pause->until && memcmp(pause->id, p->id, SHARD_ID_BYTES) == 0)
+        return -EAGAIN;
+    int     rc = plan_any(gc, p, &plan);
+    int64_t plan_ns = env_now(gc->env) - began;
     if (rc == 0) {
         struct sharding_job job = describe_job(gc, p);
 
@@ -394,6 +433,7 @@ WAITS static int divide(struct gc *gc, const struct piece *p)
         plan.move.stop = &p->d->device->rows->closing;
         sharding_job_begin(&job);
         rc = row_pieces_move(gc->o.rows, &p->root, p->config, &plan.move, TASK_FOREVER);
+        job.pause_s = pause_after(gc, p, rc, plan_ns);
         sharding_job_end(&job, rc);
     } else if (rc != -ENOENT) {
         note_obstacle(gc, p, rc);

@@ -62,6 +62,14 @@ struct gc_spared {
     uint32_t passes;          /* That leave it alone. 0: a free slot. */
 };
 
+/* A piece whose split or merge has failed (gc_pieces.c). */
+enum { GC_PAUSES = 16 };
+struct gc_pause {
+    uint8_t  id[SHARD_ID_BYTES];
+    uint32_t failures;
+    int64_t  until;
+};
+
 struct gc_device {
     struct device *device;
     struct gc_queue queue;
@@ -88,6 +96,7 @@ struct gc_device {
     struct row_key stray_next;                  /* Size 0: from the start. */
     uint32_t       stray_turn;                  /* Walks so far: which replica asks. */
     struct gc_focus focus;
+    struct gc_pause pause[GC_PAUSES];
 };
 
 /* What a node said of its blobs' writers. An answer counts once it is as old as the settle time. */

@@ -91,6 +91,6 @@ void sharding_job_end(const struct sharding_job *job, int rc)
 
     if (is_failure(job, rc)) /* progress_end() would take -EAGAIN for a wait that is in order. */
         error_set(&err, rc == -EAGAIN ? -EBUSY : rc, "%s", explain(rc));
-    progress_end(err.code, &err, PROGRESS_RETRY_S);
+    progress_end(err.code, &err, PROGRESS_RETRY_S + job->pause_s);
     counter_inc(gc_pieces_ended);
 }

@@ -10,7 +10,8 @@ struct sharding_job {
     const uint8_t *piece; /* Its ID. */
     uint64_t rows;        /* That will move, about. */
     bool merge;
-    bool overdue; /* The piece is far above its limit. Waiting then counts as failing. */
+    bool overdue;     /* The piece is far above its limit. Waiting then counts as failing. */
+    uint32_t pause_s; /* Until the next attempt, if this one fails. */
 };
 
 WAITS void sharding_job_begin(const struct sharding_job *job);

@@ -80,6 +80,8 @@ WAITS static bool needs_visit(const struct tick *t, const uint8_t *id, const str
     if ((state.config_flags & ROW_FLAG_SEALED) && record->uncounted_1 == 1 &&
         gc_shard_is_dormant(t->gc, rows, record->newest.time))
         return has_turn(t->focus, shard_slot(id));
+    if (gc_piece_is_retired(t->d->device, id))
+        return false;
     bool in_pieces =
         (state.config_flags & (ROW_FLAG_DIVIDED | ROW_FLAG_COPY)) && !gc_cut_left_map(t->d->device, id);
     if (in_pieces || (t->focus->rows && rows > t->focus->rows))

@@ -369,7 +369,8 @@ WAITS static int on_install(void *ctx, const struct rpc_request *call, struct rp
     if (rc)
         return rc;
     arena_init(&arena, ARENA_BYTES);
-    rc = store->device->full ? -ENOSPC : admit(store, request->place, &state);
+    /* The last of a drive's space is for clients. */
+    rc = device_space_short(store->device) ? -ENOSPC : admit(store, request->place, &state);
     if (rc == 0)
         rc = install_rows(store, request->place, call->message, &arena);
     struct row_op raise = {.kind = ROW_OP_RAISE,

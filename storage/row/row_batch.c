@@ -235,7 +235,7 @@ int row_batch_apply(struct row_batch *batch, struct batch_shard *shard, struct b
         mark_dirty(batch, row);
         return 0;
     }
-    if (may_have_extents(row->name, row->head.flags) && record->kind != ROW_JOURNAL_FORGET) {
+    if (may_have_extents(row->name, row->head.flags) && record->kind != ROW_JOURNAL_FORGET && !(record->flags & ROW_JOURNAL_INSTALLED)) {
         rc = note_garbage(batch, row, record);
         if (rc)
             return rc;
@@ -251,7 +251,7 @@ int row_batch_apply(struct row_batch *batch, struct batch_shard *shard, struct b
     } else {
         row->head = (struct row_head) {
             .promised = ballot_max(row->head.promised, record->ballot), .accepted = record->ballot,
-            .digest = record->digest, .flags = record->flags & (uint8_t)~ROW_JOURNAL_CHOSEN, .size = record->size,
+            .digest = record->digest, .flags = record->flags & (uint8_t)~(ROW_JOURNAL_CHOSEN | ROW_JOURNAL_INSTALLED), .size = record->size,
             .expires_s = record->expires_s, .data_size = (uint32_t)record->data.size, .meta = record->meta,
         };
         row->dropped = false;

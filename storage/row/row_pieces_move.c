@@ -17,7 +17,7 @@ enum {
     BUSY_TRIES = 100,        /* Of a round that meets an overloaded drive, ... */
     BUSY_PAUSE_MS = 50,      /* ... with this pause. */
     SILENT_TRIES = 4,        /* Of a round without a quorum. */
-    CATCH_UP_ROUNDS = 1000   /* After the scan. Past them, clients write faster than the mover copies. */
+    CATCH_UP_ROUNDS = 1000   /* In a row, without a page. Past them, clients write faster than the mover copies. */
 };
 
 /* --- The configuration. --- */
@@ -186,11 +186,15 @@ WAITS static int catch_up(struct mover *m)
 {
     struct row_transfer *t = &m->transfer;
 
-    for (uint32_t late = 0; late < CATCH_UP_ROUNDS; late += t->position_size == 0) {
+    for (uint32_t late = 0; late < CATCH_UP_ROUNDS; late++) {
         uint64_t copied = t->copied;
+        bool     scans = t->position_size && !t->behind;
         int      rc = copy_round(m);
 
-        progress_add_rows(t->copied - copied);
+        if (scans) {
+            progress_add_rows(t->copied - copied);
+            late = 0;
+        }
         if (rc == 0 && !t->closed && env_now(m->client->env) >= m->renewed_at + ROW_PIECES_LEASE_MS / 3 * NS_PER_MS)
             rc = take_step(m, COPY);
         if (rc || t->complete)

@@ -367,7 +367,9 @@ static int judge_accept(struct commit *c, struct row_op *op, struct batch_shard 
     if (shelves_at_once(c->batch.store, op))
         record.flags |= ROW_JOURNAL_CHOSEN;
     row->keep = op->keep;
-    if (!op->install)
+    if (op->install)
+        record.flags |= ROW_JOURNAL_INSTALLED;
+    else
         row_history_add(&c->batch.store->history, &(struct row_history_entry) { .key = row->hash, .ballot = op->ballot,
                         .parent = op->parent, .has_parent = op->has_parent, .replaced = acceptor.accepted });
     bool stored = op->same_data && !c->batch.store->damage.first && !row->damaged && !row->data_set &&

@@ -217,6 +217,7 @@ struct batch_garbage {
 };
 enum { BATCH_BUCKETS = 256 };
 enum { ROW_FORMAT_PLAIN = 1, ROW_FORMAT_SHELVES = 2 };   /* Of the index, in ROW_KEY_APPLIED. */
+enum { ROW_JOURNAL_INSTALLED = 64 };                      /* Of an accept's record: it leaves no garbage, since only the source can fence its writers. */
 enum { ROW_JOURNAL_CHOSEN = 128 };                        /* Among the flags of an accept's record: shelve it. */
 struct row_batch {
     struct row_store     *store;

@@ -462,7 +462,7 @@ int row_transfer_check_trimmed(struct row_client *client, const struct shard *pl
             !((const Rs__ShardStatsReply *)calls.reply[i]->head)->surplus)
             trimmed |= UINT32_C(1) << i;
     rpc_fan_close(&calls.fan);
-    if (rc == 0 && (all ? trimmed == all_of(&target) : row_quorum(&target.members, trimmed)))
-        return 0;
-    return -EAGAIN;
+    if (rc || trimmed != calls.answered || !row_quorum(&target.members, trimmed))
+        return -EAGAIN;
+    return all && trimmed != all_of(&target) ? -EAGAIN : 0;
 }

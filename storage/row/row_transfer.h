@@ -49,7 +49,8 @@ int row_transfer_init(struct row_transfer *transfer, struct row_client *client, 
  * configuration, and after -E_OVERLOAD or -E_UNAVAILABLE. */
 WAITS int row_transfer_round(struct row_transfer *transfer, int64_t deadline);
 
-/* 0 if the replicas of a piece have no row from 'end' on: all of them, or a quorum. Else -EAGAIN. */
+/* 0 if the replicas of a piece have no row from 'end' on: all of them, or all that answer, which must be a
+ * quorum. Else -EAGAIN. */
 WAITS int row_transfer_check_trimmed(struct row_client *client, const struct shard *place, struct slice end,
                                      bool all, int64_t deadline);
 

@@ -5,7 +5,7 @@
 
 #include "base/counter.h"
 #include "base/rpc_private.h"
-#include "storage/gc/gc_private.h"
+#include "storage/gc/gc_cut.h"
 #include "storage/row/row_store_private.h"
 #include "storage/row/row_transfer.h"
 #include "tests/lib/row_cluster.h"
@@ -272,6 +272,56 @@ static void transfer__brings_back_no_row_whose_tombstone_is_due(void **state)
     row_cluster_run(3, 3, purge_beside_a_split, NULL);
 }
 
+static void put_blob(struct row_cluster *c, const char *blob)
+{
+    Rs__Extent extent = RS__EXTENT__INIT, *extents = &extent;
+    Rs__RowValue value = RS__ROW_VALUE__INIT;
+
+    extent.blob = pb_data(slice_str(blob));
+    value.extents = &extents;
+    value.n_extents = 1;
+    assert_int_equal(
+        row_write(c->client, &c->shard, SLICE("00021"), &value, row_cluster_soon(c), NULL, NULL, NULL), 0);
+}
+
+static void replace_blob(struct fixture *f)
+{
+    put_blob(f->c, "the second blob.");
+}
+
+static bool count_garbage_of_source(void *arg, struct slice key, struct slice value)
+{
+    struct garbage_record record;
+
+    (void)key;
+    *(int *)arg +=
+        garbage_record_decode(value, &record) == 0 && memcmp(record.shard, right, SHARD_ID_BYTES) != 0;
+    return true;
+}
+
+/* On the same drive, an entry of the target would replace the source's. */
+static void replace_beside_a_split(struct row_cluster *c, void *arg)
+{
+    struct fixture f;
+    int entries = 0;
+
+    (void)arg;
+    set_up(&f, c, ROWS, false);
+    put_blob(c, "the first blob..");
+    assert_int_equal(move(&f, true, replace_blob), 0);
+    row_cluster_quiet(c);
+    assert_int_equal(
+        kv_scan(c->device[0]->kv, SLICE("g"), SLICE("h"), false, count_garbage_of_source, &entries), 0);
+    assert_int_equal(entries, 1);
+    tear_down(&f);
+}
+
+static void transfer__leaves_replaced_blobs_to_the_source(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, replace_beside_a_split, NULL);
+}
+
 /* --- Failures. --- */
 
 static void lose_a_replica(struct fixture *f)
@@ -374,6 +424,50 @@ static void split__moves_half_of_the_rows_once_or_one_if_names_ascend(void **sta
     row_cluster_run(3, 3, fill_past_the_limit, state);
 }
 
+static void fail_to_split(struct row_cluster *c, void *arg)
+{
+    struct rpc_method *install = &c->rpc->methods[METHOD_ROW_INSTALL], real = *install;
+    int64_t before = counter_value("row_pieces_kept");
+    struct fixture f;
+
+    (void)arg;
+    set_up(&f, c, ROWS, false);
+    install->handler = refuse_install;
+    f.limits.rows = ROWS - 1;
+    for (uint32_t i = 0; i < f.gc->count; i++)
+        f.gc->worker[i]->o.repair_ms = GC_REPAIR_MS;
+    for (int look = 0; look < 5; look++) {
+        for (uint32_t i = 0; i < f.gc->count; i++)
+            f.gc->worker[i]->device.focus.at = 0;
+        run_jobs(&f, 1);
+    }
+    assert_int_equal(counter_value("row_pieces_kept") - before, 1);
+    *install = real;
+    tear_down(&f);
+}
+
+static void retire_a_piece(struct row_cluster *c, void *arg)
+{
+    struct fixture f;
+
+    (void)arg;
+    set_up(&f, c, ROWS, false);
+    assert_int_equal(move(&f, true, NULL), 0);
+    run_jobs(&f, 2);
+    assert_int_equal(move(&f, false, NULL), 0);
+    assert_false(gc_piece_is_retired(c->device[0], right));
+    run_jobs(&f, 2);
+    assert_true(gc_piece_is_retired(c->device[0], right));
+    tear_down(&f);
+}
+
+static void split__is_tried_less_often_while_it_fails_and_leaves_no_work(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, fail_to_split, NULL);
+    row_cluster_run(3, 3, retire_a_piece, NULL);
+}
+
 /* On three drives, n pieces may have n times the limit each. */
 static void grow_the_limit(struct row_cluster *c, void *arg)
 {
@@ -458,6 +552,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(transfer__takes_what_is_written_meanwhile_and_counts_it_once),
         cmocka_unit_test(transfer__brings_back_no_row_whose_tombstone_is_due),
+        cmocka_unit_test(transfer__leaves_replaced_blobs_to_the_source),
+        cmocka_unit_test(split__is_tried_less_often_while_it_fails_and_leaves_no_work),
         cmocka_unit_test(transfer__needs_only_a_quorum),
         cmocka_unit_test(transfer__leaves_the_rows_where_they_are_without_a_quorum),
         cmocka_unit_test(split__moves_half_of_the_rows_once_or_one_if_names_ascend),
