@@ -26,6 +26,7 @@
 #include "cluster/members/cluster_members.h"
 #include "cluster/members/roster.h"
 #include "cluster/version.h"
+#include "storage/row/row_sync.h"
 
 /* --- Steps. --- */
 
@@ -96,6 +97,11 @@ static uint32_t own_region(const struct cloud_plan *plan)
     return region;
 }
 
+static bool is_upgraded(void *cloud)
+{
+    return cluster_at_least(cloud, RELEASE_0_6);
+}
+
 static int start_clients_of(struct cloud_loop *loop, void *arg)
 {
     struct cloud *cloud = loop->cloud;
@@ -112,6 +118,7 @@ static int start_clients_of(struct cloud_loop *loop, void *arg)
     blob_client_region(loop->blobs, own_region(cloud->plan));
     row_client_follow(loop->rows, loop->rings);
     row_client_devices(loop->rows, cloud->directory.device_up, cloud);
+    row_sync_follow_version(loop->rows, is_upgraded, cloud);
     return 0;
 }
 

@@ -9,6 +9,7 @@
 #include "cluster/cluster_ca.h"
 #include "cluster/member_text.h"
 #include "control/guard.h"
+#include "storage/row/row_accept_log.h"
 #include "storage/row/row_transfer.h"
 #include "storage/row/shard_watch.h"
 
@@ -24,6 +25,7 @@ static const struct {
     {METHOD_ROW_EXPORT, METHOD_ROW_INSTALL, NODE_STORAGE},
     {METHOD_BLOB_WRITE, METHOD_BLOB_PIN, NODE_STORAGE | NODE_PROXY},
     {METHOD_SHARD_WATCH, METHOD_SHARD_WATCH, NODE_PROXY},
+    {METHOD_SHARD_HASHES, METHOD_ACCEPT_LOG, NODE_STORAGE | NODE_PROXY},
     {METHOD_DEVICE_STATUS, METHOD_HEALING_STATUS, NODE_MEMBER},
     {METHOD_DISK_LOG_OPEN, METHOD_DISK_LOG_DROP, NODE_PROXY},
     {METHOD_DISK_ASK, METHOD_DISK_ASK, NODE_PROXY},

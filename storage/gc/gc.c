@@ -98,80 +98,9 @@ WAITS int gc_entries(struct device *device, struct slice from, struct slice to, 
     return 0;
 }
 
-enum {
-    SKIPPED_PAGES_MAX = 64,   /* Of shard records that are read in a tick, while they need no visit. */
-    DELETED_PASSES = 64       /* A deleted container is visited in one of so many passes. */
-};
-
 bool gc_shard_is_dormant(const struct gc *gc, uint64_t rows, uint64_t newest_time)
 {
     return rows == 0 && hlc_ms(newest_time) + gc->o.purge_age_ms < gc_wall_ms(gc);
-}
-
-/* A shard's record stays for its floor. A deleted disk leaves nothing else, and a deleted container its configuration. */
-WAITS static bool needs_visit(struct gc *gc, struct gc_device *d, const struct gc_walk *walk, const uint8_t *id,
-                              const struct shard_record *record)
-{
-    struct shard_state state;
-
-    if (record->hash == 0)
-        return false;
-    if (record->uncounted_1 != 1 || !gc_shard_is_dormant(gc, (uint64_t)record->count, record->newest.time))
-        return true;
-    if (id[SHARD_ID_BYTES - 1] % DELETED_PASSES == walk->pass % DELETED_PASSES)
-        return true;
-    struct row_store *store = d->device->rows;
-    if (!store || !row_store_enter(store))
-        return true;
-    bool deleted = shard_load(store, id, &state) == 0 && (state.config_flags & ROW_FLAG_SEALED);
-    row_store_leave(store);
-    return !deleted;
-}
-
-/* Returns whether the walk may go on in this tick. */
-WAITS static bool walk_page(struct gc *gc, struct gc_device *d, struct gc_walk *walk, int64_t rest_ns, gc_visit_fn *visit, uint32_t *io_visits)
-{
-    struct row_key   from, to;
-    struct gc_entry *entries;
-    struct arena     arena;
-    uint32_t         count;
-    uint8_t          kind = ROW_KEY_SHARD;
-    bool             again;
-
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    row_key_make(&from, ROW_KEY_SHARD, walk->next, SLICE_NONE);
-    row_key_after(&to, slice_of(&kind, 1));
-    again = gc_entries(d->device, slice_of(from.bytes, from.size), slice_of(to.bytes, to.size), GC_SHARDS_A_TICK, &arena, &entries, &count) != 0;
-    for (uint32_t i = 0; !again && i < count && !gc->stopping; i++) {
-        struct shard_record record;
-
-        if (entries[i].key.size != 1 + SHARD_ID_BYTES)
-            continue;
-        memcpy(walk->next, entries[i].key.data + 1, SHARD_ID_BYTES);
-        if (shard_record_decode(entries[i].key, entries[i].value, &record) != 0 || !needs_visit(gc, d, walk, walk->next, &record))
-            continue;
-        again = ++*io_visits > GC_SHARDS_A_TICK || visit(gc, d, entries[i].key.data + 1, record.replicas);
-    }
-    arena_done(&arena);
-    if (again)
-        return false;
-    if (count < GC_SHARDS_A_TICK) {
-        *walk = (struct gc_walk) { .at = env_now(gc->env) + rest_ns, .pass = (uint8_t)(walk->pass + 1) };
-        return false;
-    }
-    for (int i = SHARD_ID_BYTES - 1; i >= 0 && ++walk->next[i] == 0; i--)
-        ;
-    return !gc->stopping && *io_visits < GC_SHARDS_A_TICK;
-}
-
-WAITS void gc_walk_shards(struct gc *gc, struct gc_device *d, struct gc_walk *walk, int64_t rest_ns, gc_visit_fn *visit)
-{
-    uint32_t visits = 0;
-
-    if (env_now(gc->env) < walk->at)
-        return;
-    for (int pages = 0; pages < SKIPPED_PAGES_MAX && walk_page(gc, d, walk, rest_ns, visit, &visits); pages++)
-        ;
 }
 
 WAITS int gc_shard_record(struct device *device, const uint8_t *id, struct shard_record *ret_record)
@@ -293,6 +222,7 @@ int gc_new(const struct gc_options *options, struct gc **ret_gc)
     gc->o.stray_age_ms = options->stray_age_ms ? options->stray_age_ms : GC_STRAY_AGE_MS;
     gc->o.stray_pass_ms = options->stray_pass_ms ? options->stray_pass_ms : GC_STRAY_PASS_MS;
     gc->o.piece_step = options->piece_step ? options->piece_step : GC_PIECE_STEP;
+    gc->log_entries_min = GC_LOG_ENTRIES_MIN;
     *ret_gc = gc;
     return 0;
 }

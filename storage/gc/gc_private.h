@@ -6,7 +6,7 @@
 #include "storage/blob/blob_delete.h"
 #include "storage/gc/gc_walk.h"
 #include "storage/gc/gc.h"
-#include "storage/row/row_client_private.h"
+#include "storage/row/row_sync.h"
 
 enum { GC_CALL_MS = 10000 /* Deadline of one row's work. */, GC_SHARDS_A_TICK = 256 };
 enum { GC_DOOMED_MS = 5000, GC_DOOMED_MAX = 512 * GC_ORPHAN_BATCH };
@@ -54,8 +54,17 @@ struct gc_walk {
     uint8_t pass;             /* Counts on, and wraps. */
 };
 
-/* A busy shard whose last walk found only writes on their way (gc_repair.c). */
-enum { GC_SPARED_SHARDS = 64 };
+/* What repair remembers of a shard whose replicas are not level, or not all there (gc_repair.c). */
+enum { GC_LAGGING_SHARDS = 256, GC_LOG_ENTRIES_MIN = 1000 * 1000 };
+struct gc_lag {
+    uint8_t  id[SHARD_ID_BYTES];
+    int64_t  until;           /* From then on the slot is free. */
+    uint64_t lives;           /* Of the replicas that this is about. */
+    struct row_sync_cursor cursor;
+    uint64_t difference;      /* Between their hashes, ... */
+    uint32_t sightings;       /* ... and in how many passes it was the same. */
+    uint32_t rest;            /* Passes until a gap in the logs earns another walk. */
+};
 struct gc_spared {
     uint8_t  id[SHARD_ID_BYTES];
     uint64_t lives;           /* As in the comparison before that walk. */
@@ -74,7 +83,9 @@ struct gc_device {
     struct device *device;
     struct gc_queue queue;
     struct gc_walk repair;
-    struct gc_spared spared[GC_SPARED_SHARDS];
+    struct gc_lag  lag[GC_LAGGING_SHARDS];
+    uint64_t       pass_began_ms, changed_ms;   /* By the wall clock: this pass of repair, and the one before. */
+    bool           compared_logs;               /* The one before could use accept logs. */
     uint8_t        failing[SHARD_ID_BYTES];     /* The shard whose failed repairs health hears of, ... */
     int64_t        failing_until;               /* ... up to this time. */
     int64_t        count_at, orphan_at;         /* Not before. */
@@ -113,6 +124,7 @@ enum { GC_WRITERS_MAX = 1024 };
 struct gc {
     struct gc_options o;
     bool            (*is_ring_limited)(void *ctx);   /* NULL: never. */
+    uint64_t          log_entries_min;          /* An accept log is kept up to this length, also of a smaller shard. */
     struct env       *env;
     struct gc_device  device;
     enum gc_job       job;
@@ -186,11 +198,10 @@ int  gc_defer(struct kv_batch *batch, const struct blob_deletion *deletion);
 void gc_trend_add(struct gc_trend *trend, uint64_t backlog);
 void gc_backlog_withdraw(struct gc *gc);   /* From the gauges. */
 
-/* Visits the next batch of a device's shards; after the last one the walk rests. A visit that returns true has more to do: it ends the
- * batch, and is the first of the next. What deleted disks and containers have left does not count into a batch. */
+/* A visit that returns true has more to do: it ends the batch, and is the first of the next. */
 typedef bool gc_visit_fn(struct gc *gc, struct gc_device *d, const uint8_t *id, uint32_t replicas);
-WAITS void gc_walk_shards(struct gc *gc, struct gc_device *d, struct gc_walk *walk, int64_t rest_ns, gc_visit_fn *visit);
-/* Likewise, over the shards that a split or merge may concern (gc_walk.c). The caller has entered the drive's rows. */
+/* Visits the next batch of the shards that a split or merge may concern; after the last one the walk rests (gc_walk.c). The caller has
+ * entered the drive's rows. */
 WAITS void gc_walk_active(struct gc *gc, struct gc_device *d, int64_t rest_ns, gc_visit_fn *visit);
 
 /* Has a shard with so many live rows and this newest write been without any for longer than tombstones stay? */
@@ -219,6 +230,10 @@ WAITS void gc_repair(struct gc *gc, struct gc_device *d);
 WAITS bool gc_orphans(struct gc *gc, struct gc_device *d);
 WAITS void gc_strays(struct gc *gc, struct gc_device *d);
 WAITS void gc_pieces(struct gc *gc, struct gc_device *d);
+/* 'tidies': the replicas seemed level, and this one has a log that the first may not know of. */
+WAITS void gc_repair_shard(struct gc *gc, struct gc_device *d, const uint8_t *id, uint32_t replicas, bool tidies);
+/* Bits: the replicas whose differences are left to the mover. */
+uint32_t gc_find_limited(const struct gc *gc, const struct row_target *target);
 /* Whether the value has the blob among its extents. */
 bool gc_names(const Rs__RowValue *value, struct slice blob);
 

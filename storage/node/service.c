@@ -11,6 +11,7 @@
 #include "storage/blob/blob_store.h"
 #include "storage/disk_log/disk_log.h"
 #include "storage/node/bulk_service.h"
+#include "storage/node/sync_service.h"
 #include "storage/node/transfer_service.h"
 #include "storage/node/watch_service.h"
 #include "storage/row/row_store.h"
@@ -330,6 +331,7 @@ int storage_service_new(struct rpc *rpc, struct hlc *hlc, struct storage_service
     rpc_register(rpc, METHOD_DEVICE_STATUS, "device-status", &rs__device_status__descriptor,
                  &rs__device_status_reply__descriptor, handle_status, s);
     row_service_register(rpc, s);
+    sync_service_register(rpc, s);
     bulk_service_register(rpc, s);
     transfer_service_register(rpc, s);
     watch_service_register(rpc, s);

@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "storage/device/kv_rocks.h"
+#include "storage/row/row_accept_log.h"
 #include "storage/row/row_cut.h"
 #include "storage/row/row_store_private.h"
 
@@ -202,6 +203,8 @@ int row_batch_apply(struct row_batch *batch, struct batch_shard *shard, struct b
 {
     int rc;
 
+    if (record->kind == ROW_JOURNAL_TRIM_LOG)   /* Its sender has done it. */
+        return 0;
     if (record->kind == ROW_JOURNAL_EPOCH) {
         if (record->replicas > RING_SET_MAX)
             return -E_CORRUPT;
@@ -493,6 +496,8 @@ WAITS int row_batch_write(struct row_batch *batch, uint64_t lsn)
     for (struct batch_garbage *g = batch->garbage; g && rc == 0; g = g->next)
         rc = kv_batch_put(kv, row_key_make(&key, ROW_KEY_GARBAGE, NULL, g->blob), g->record);
     put_u64le(applied + 1, lsn);
+    if (rc == 0)
+        rc = accept_log_write(batch, lsn);
     if (rc == 0)
         rc = write_epochs(batch, kv);
     if (rc == 0)

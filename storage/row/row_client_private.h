@@ -39,6 +39,8 @@ struct row_client {
     struct paces *paces;         /* Which devices are slow, and when a read is hedged. */
     bool      (*device_up)(void *ctx, uint16_t device);   /* NULL: not known. */
     void       *device_ctx;
+    bool      (*is_upgraded)(void *ctx);   /* Has the cluster version 0.6? NULL: it has. */
+    void       *upgraded_ctx;
     struct { uint16_t device; int64_t until; } bad[ROW_BAD_SLOTS];
     struct row_held_place { uint8_t id[SHARD_ID_BYTES]; int64_t until; } held[ROW_HELD_PLACES];   /* Of row_stats.c. */
     struct row_turns turns;

@@ -3,6 +3,8 @@
 
 #include <xxhash.h>
 
+#include "base/schedule/flow.h"
+
 enum { LEAD_MAX = 256 /* So that a shard that was busy once makes way soon. */ };
 
 static struct row_load_slot *slot_for(struct row_load *load, const uint8_t *shard)
@@ -38,6 +40,8 @@ void row_load_note(struct row_load *load, const uint8_t *shard, struct slice nam
 {
     struct row_load_slot *s = slot_for(load, shard);
 
+    if (task_flow().job == FLOW_JOB_ROW_SYNC)   /* Catching up is no reason to split. */
+        return;
     if (s->lead == 0) {
         *s = (struct row_load_slot) { .window_at = now };
         memcpy(s->shard, shard, SHARD_ID_BYTES);

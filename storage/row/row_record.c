@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "storage/device/mutant.h"
+#include "storage/row/row_accept_log.h"
 
 enum {
     HEAD_FORMAT = 1,
@@ -316,7 +317,7 @@ int row_journal_decode(struct slice bytes, struct row_journal *ret_record)
         record.data = bytes_take(&r, bytes_left(&r));
         if (record.data.size > ROW_INLINE_MAX)
             return -E_CORRUPT;
-    } else if (record.kind < ROW_JOURNAL_ACCEPT || record.kind > ROW_JOURNAL_EPOCH) {
+    } else if (record.kind < ROW_JOURNAL_ACCEPT || record.kind > ROW_JOURNAL_TRIM_LOG) {
         return -E_TOO_NEW;
     }
     if (!bytes_done(&r))

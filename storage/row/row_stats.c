@@ -1,10 +1,8 @@
 /* storage/row/row_stats.c - the sums of a shard, over all its pieces. */
 #include "storage/row/row_stats.h"
 
-#include <stdlib.h>
-
 #include "storage/row/row_pieces.h"
-#include "storage/row/row_walk.h"
+#include "storage/row/row_sync.h"
 
 /* --- One place. --- */
 
@@ -103,37 +101,18 @@ static int64_t halfway_to(struct env *env, int64_t time)
  * Returns whether it was getting on when the time ran out. What fails shows in the next look. */
 WAITS static bool repair_rows(const struct row_target *target, uint32_t got, const Rs__ShardPieces *map, int64_t until)
 {
-    struct row_walk  *w = malloc(sizeof *w);
-    struct row_target heard = *target;
-    struct env       *env = target->client->env;
-    bool              repaired = false;
+    struct row_sync sync;
+    uint64_t        kept;
+    bool            has_logs = row_sync_has_logs(target->client);
 
-    if (!w)
-        return false;
-    for (uint8_t i = 0; i < heard.members.count; i++)
-        if (!(got & (UINT32_C(1) << i)))
-            heard.device[i] = RING_NONE;
-    row_walk_init(w, &heard);
-    w->enough = heard.members;
-    for (bool more = true; more;) {
-        struct slice name = SLICE_NONE;
-        uint32_t     members = 0;
-        /* The digests and the page itself each get the time that is given here. */
-        bool         goes_on = row_walk_differing_page(w, halfway_to(env, until)) == 0 && w->got == got;
-
-        while (goes_on && row_walk_next(w, &members, &name) == 0 && members) {
-            struct row_target row = heard;
-            uint64_t          now_ms = (uint64_t)(env_wall(env) / NS_PER_MS);
-
-            row.name = name;
-            if (row_walk_differs(w, now_ms, ROW_STATS_QUIET_MS, ROW_STATS_TOMBSTONE_MS) && (!map || pieces_own(map, target->shard->id, name)))
-                repaired |= row_repair(&row, 0, until) == 0;
-            goes_on = env_now(env) < until && !task_cancelled();
-        }
-        more = row_walk_end(w) && goes_on && env_now(env) < until;
-    }
-    free(w);
-    return repaired && env_now(env) >= until;
+    row_sync_init(&sync, target, got, got);
+    sync.map = map;
+    sync.recent_ms = ROW_STATS_QUIET_MS;
+    sync.purge_age_ms = ROW_STATS_TOMBSTONE_MS;
+    sync.until = until;
+    if (!has_logs || (row_sync_logs(&sync, &(struct row_sync_cursor) { 0 }, &kept) == 0 && sync.gap))
+        row_sync_walk(&sync);
+    return sync.repaired && env_now(target->client->env) >= until;
 }
 
 /* A write from the future hides the time of all others, so its shard may be busy. */

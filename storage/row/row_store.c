@@ -19,6 +19,7 @@
 #include "base/schedule/io_queue.h"
 #include "base/log.h"
 #include "storage/device/mutant.h"
+#include "storage/row/row_accept_log.h"
 #include "storage/row/row_store_private.h"
 
 COUNTER(row_accepts, "Row values accepted by replicas here.");
@@ -27,7 +28,6 @@ COUNTER(row_commits, "Batches that replicas here made durable.");
 COUNTER(row_conflicting_digest, "Accepts refused because the same ballot came with another value: corruption.");
 COUNTER(row_fenced, "Accepts and promises refused because their ballot was too far ahead of the clock.");
 COUNTER(row_overload, "Row operations refused because a device's queue was full.");
-COUNTER(row_replayed, "Journal records applied to an index at start.");
 COUNTER(row_purged, "Tombstones dropped here.");
 
 /* --- Shards. --- */
@@ -456,6 +456,14 @@ static int judge_adopt(struct commit *c, struct row_op *op)
     return op->view->epoch == now ? 0 : decide(c, NULL, NULL, &record);
 }
 
+static int judge_trim(struct commit *c, const struct row_op *op)
+{
+    struct row_journal record = { .kind = ROW_JOURNAL_TRIM_LOG, .name = op->name };
+
+    memcpy(record.shard, op->shard, SHARD_ID_BYTES);
+    return decide(c, NULL, NULL, &record);
+}
+
 static int judge_forget(struct commit *c, struct row_op *op, struct batch_shard *shard, struct batch_row *row)
 {
     struct row_journal record = { .kind = row ? ROW_JOURNAL_FORGET : ROW_JOURNAL_FORGET_SHARD, .name = op->name };
@@ -512,6 +520,8 @@ WAITS static int judge(struct commit *c, struct row_op *op)
 
     if (op->kind == ROW_OP_ADOPT)
         return judge_adopt(c, op);
+    if (op->kind == ROW_OP_TRIM_LOG)
+        return judge_trim(c, op);
     rc = check_epoch(c, op);
     if (rc)
         return rc;
@@ -718,52 +728,6 @@ WAITS static void committer_task(void *arg)
 
 /* --- Opening and closing. --- */
 
-struct replay {
-    struct row_store *store;
-    struct row_batch  batch;
-    uint64_t          last;
-    uint32_t          pending;
-};
-
-WAITS static int replay_write(struct replay *replay)
-{
-    int rc = replay->pending ? row_batch_write(&replay->batch, replay->last) : 0;
-
-    row_batch_done(&replay->batch);
-    row_batch_init(&replay->batch, replay->store);
-    replay->pending = 0;
-    return rc;
-}
-
-WAITS static int replay_record(void *ctx, uint64_t lsn, const struct journal_place *place, struct slice bytes)
-{
-    struct replay      *replay = ctx;
-    struct batch_shard *shard = NULL;
-    struct batch_row   *row = NULL;
-    struct row_journal  record;
-    int                 rc;
-
-    (void)place;
-    bytes = arena_dup(&replay->batch.arena, bytes);
-    if (!bytes.data)
-        return -ENOMEM;
-    rc = row_journal_decode(bytes, &record);
-    if (rc == 0 && record.kind != ROW_JOURNAL_EPOCH)
-        rc = row_batch_shard(&replay->batch, record.shard, &shard);
-    if (rc == 0 && shard && record.kind != ROW_JOURNAL_FLOOR && record.kind != ROW_JOURNAL_FORGET_SHARD)
-        rc = row_batch_row(&replay->batch, shard, record.name, &row);
-    if (rc == 0)
-        rc = row_batch_apply(&replay->batch, shard, row, &record);
-    if (rc)
-        return rc;
-    counter_inc(row_replayed);
-    replay->last = lsn;
-    replay->pending++;
-    if (replay->pending < ROW_BATCH_OPS && replay->batch.arena.used < ROW_BATCH_BYTES)
-        return 0;
-    return replay_write(replay);
-}
-
 WAITS static int read_applied(struct row_store *store, struct error *err)
 {
     uint8_t      kind = ROW_KEY_APPLIED;
@@ -792,8 +756,6 @@ WAITS int row_store_open(struct device *device, const struct journal_options *jo
                          struct row_store **ret_store, struct error *err)
 {
     struct row_store      *store = calloc(1, sizeof *store);
-    struct journal_options options = *journal;
-    struct replay          replay = { .store = store };
     int                    rc;
 
     if (!store || !(store->kv_batch = kv_batch_new())) {
@@ -809,14 +771,10 @@ WAITS int row_store_open(struct device *device, const struct journal_options *jo
         rc = row_epochs_read(store);
     if (rc == 0)
         rc = row_voted_read(store);
-    if (rc == 0) {
-        options.applied_lsn = store->applied;
-        row_batch_init(&replay.batch, store);
-        rc = journal_open(device->env, &options, replay_record, &replay, &store->journal, err);
-        if (rc == 0)
-            rc = replay_write(&replay);
-        row_batch_done(&replay.batch);
-    }
+    if (rc == 0)
+        rc = accept_log_open(store);
+    if (rc == 0)
+        rc = row_store_replay(store, journal, err);
     if (rc == 0) {
         store->running = true;
         rc = env_spawn(store->env, "row-committer", committer_task, store);

@@ -49,7 +49,8 @@ enum row_harm { ROW_HARM_NONE, ROW_HARM_DATA, ROW_HARM_HEAD };
 
 enum row_op_kind {
     ROW_OP_ACCEPT, ROW_OP_PREPARE, ROW_OP_RAISE, ROW_OP_DROP, ROW_OP_RESTORE,
-    ROW_OP_FORGET, ROW_OP_FORGET_SHARD, ROW_OP_SHELVE, ROW_OP_ADOPT, ROW_OP_LOOK, ROW_OP_RECOUNT, ROW_OP_EXAMINE, ROW_OP_RETIRE, ROW_OP_TALLY   /* This device's own. */
+    ROW_OP_FORGET, ROW_OP_FORGET_SHARD, ROW_OP_SHELVE, ROW_OP_ADOPT, ROW_OP_LOOK, ROW_OP_RECOUNT, ROW_OP_EXAMINE, ROW_OP_RETIRE, ROW_OP_TALLY,   /* This device's own, ... */
+    ROW_OP_TRIM_LOG   /* ... as is this note for the journal, which is in 'name'. */
 };
 
 /* A queued operation; on the stack of the handler that waits for it. */
@@ -127,6 +128,9 @@ struct row_store {
     uint64_t            slot_commit[SHARD_SLOTS];   /* 'commits' after the last change of a shard in each slot. */
 };
 
+/* Opens the journal (row_replay.c). */
+WAITS int row_store_replay(struct row_store *store, const struct journal_options *journal, struct error *err);
+
 /* Between the two the store stays open. False: it is closing. */
 bool row_store_enter(struct row_store *store);
 void row_store_leave(struct row_store *store);
@@ -193,6 +197,7 @@ WAITS int row_store_scan(struct row_store *store, struct row_scan *scan);
 struct batch_shard {
     struct batch_shard *next;
     struct shard_state  state;
+    uint64_t            replayed;    /* In a replay: the lsn of its last record. */
     bool                dirty, gone;
     bool                new_shelf;
     bool                recount;     /* Its sums have a row in them that is not known. */

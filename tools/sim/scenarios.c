@@ -17,6 +17,7 @@
 #include "tools/sim/rows_cuts.h"
 #include "tools/sim/rows_damage.h"
 #include "tools/sim/rows_queue.h"
+#include "tools/sim/rows_repair.h"
 #include "tools/sim/s3_common.h"
 #include "tools/sim/s3_migration.h"
 #include "tools/sim/s3_uploads.h"
@@ -556,6 +557,12 @@ const struct scenario scenarios[] = {
                      .journal_segment_bytes = 512 * 1024, .journal_segments = 3, .volume_bytes = 256 * 1024 * 1024, .gc_ms = 15000 },
         .script = neighbours_run, .keys = NEIGHBOURS_KEYS, .steps = 64, .prepare = objects_prepare,
         .verify = objects_verify, .free_workload = s3_workload_free,
+    },
+    {
+        .name = "rows-repair", .summary = "a replica misses writes, and nodes restart: repair reads only those rows; a step is a row",
+        .options = { .nodes = 3, .row_replicas = 3, .disk_bytes = 64 * 1024 * 1024, .journal_segment_bytes = 1024 * 1024,
+                     .journal_segments = 3, .volume_bytes = 1024 * 1024, .gc_ms = ROWS_REPAIR_GC_MS },
+        .faults = FAULT_KILL | FAULT_POWER, .script = rows_repair_run, .keys = 1, .steps = 300, .verify = rows_verify,
     },
     {   /* The last two: see scenario_of() in cmd/sim.c. */
         .name = "repair-slow", .summary = "a drive is refilled, returns or joins behind a slow link, or is slow itself; a step is 1 MiB of objects",

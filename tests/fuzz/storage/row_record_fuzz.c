@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "proto/row.pb-c.h"
+#include "storage/row/row_accept_log.h"
 #include "storage/row/row_record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -85,6 +86,16 @@ static void range(struct slice bytes)
     }
 }
 
+static void accept_log(struct slice bytes)
+{
+    struct accept_log_entry e;
+    struct bytes_reader     reader;
+
+    bytes_reader_init(&reader, bytes);
+    while (accept_log_take_entry(&reader, &e))
+        assert(e.name.size <= ROW_NAME_MAX && e.name.data + e.name.size <= bytes.data + bytes.size);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct shard_record shard;
@@ -101,7 +112,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     case 0: head(bytes); break;
     case 1: journal(bytes); break;
     case 2: garbage(bytes); break;
-    case 3: range(bytes); break;
+    case 3: range(bytes); accept_log(bytes); break;
     case 4: shard_record_decode(key, bytes, &shard); break;
     default:
         arena_init(&arena, ARENA_LIMIT_DEFAULT);

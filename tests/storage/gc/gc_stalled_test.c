@@ -17,8 +17,8 @@ static uint32_t count_stalled(struct fixture *f)
 
 static void row_sync__is_stalled_only_if_it_fails_with_all_replicas_present(struct row_cluster *c)
 {
-    struct rpc_method *range = &c->rpc->methods[METHOD_ROW_RANGE];
-    rpc_handler handler = range->handler;
+    struct rpc_method *log = &c->rpc->methods[METHOD_ACCEPT_LOG];
+    rpc_handler handler = log->handler;
     struct fixture f;
 
     setup(&f, c);
@@ -26,14 +26,14 @@ static void row_sync__is_stalled_only_if_it_fails_with_all_replicas_present(stru
     assert_int_equal(put(c, "missed", "one", NULL, 0, 0), 0);
     assert_int_equal(count_stalled(&f), 0);
 
-    range->handler = NULL;
+    log->handler = NULL;
     row_cluster_up(row_cluster_holder(c, 1));
     row_cluster_down(row_cluster_holder(c, 2));
     assert_int_equal(count_stalled(&f), 0);
     row_cluster_up(row_cluster_holder(c, 2));
     assert_int_equal(count_stalled(&f), 1);
 
-    range->handler = handler;
+    log->handler = handler;
     assert_int_equal(count_stalled(&f), 0);
     teardown(&f);
 }

@@ -97,6 +97,8 @@ static void repair_large(struct row_cluster *c, void *arg)
     assert_int_equal(put(c, "row-1500", "two", NULL, 0, 0), 0);
     row_cluster_quiet(c);
     row_cluster_up(away);
+    for (uint32_t i = 0; i < 3; i++)
+        assert_int_equal(accept_log_abandon(c->device[i]->rows, c->shard.id), 0);
     int64_t equal = counter_value("row_walk_pages_equal"), repaired = counter_value("repair_rows");
     later(&f, 2);
     assert_int_equal(counter_value("repair_rows") - repaired, 1);
@@ -108,60 +110,6 @@ static void gc__sends_only_the_pages_that_differ(void **state)
 {
     (void)state;
     row_cluster_run(3, 3, repair_large, NULL);
-}
-
-/* Walks of one pass, in which writes count as on their way for a sixth of 'repair_ms'. */
-static int64_t walks_of_a_pass(struct fixture *f, uint32_t repair_ms)
-{
-    int64_t before = counter_value("repair_shards_differ");
-
-    for (uint32_t i = 0; i < f->gc->count; i++) {
-        f->gc->worker[i]->o.repair_ms = repair_ms;
-        f->gc->worker[i]->device.repair.at = 0;
-    }
-    later(f, 1);
-    return counter_value("repair_shards_differ") - before;
-}
-
-static void repair_busy(struct row_cluster *c, void *arg)
-{
-    enum { HOUR_MS = 3600 * 1000 };
-    struct device *away = row_cluster_holder(c, 2);
-    struct fixture f;
-    char           name[16];
-
-    (void)arg;
-    setup(&f, c);
-    for (uint32_t i = 0; i < 3100; i++) {   /* Four pages earn one pass. */
-        snprintf(name, sizeof name, "row-%04u", i);
-        assert_int_equal(put(c, name, "one", NULL, 0, 0), 0);
-    }
-    row_cluster_quiet(c);
-    row_cluster_down(away);
-    assert_int_equal(put(c, "row-1500", "two", NULL, 0, 0), 0);
-    row_cluster_quiet(c);
-    row_cluster_up(away);
-    assert_int_equal(walks_of_a_pass(&f, HOUR_MS), 1);
-    assert_int_equal(walks_of_a_pass(&f, HOUR_MS), 0);
-    assert_int_equal(walks_of_a_pass(&f, HOUR_MS), 1);
-    /* Not while a replica is away, nor right after. */
-    row_cluster_down(row_cluster_holder(c, 1));
-    assert_int_equal(walks_of_a_pass(&f, HOUR_MS), 1);
-    row_cluster_up(row_cluster_holder(c, 1));
-    assert_int_equal(walks_of_a_pass(&f, HOUR_MS), 1);
-    row_cluster_reopen(row_cluster_holder(c, 1));   /* Between two passes. */
-    assert_int_equal(walks_of_a_pass(&f, HOUR_MS), 1);
-    /* Nor once the writes have ended. */
-    int64_t repaired = counter_value("repair_rows");
-    assert_int_equal(walks_of_a_pass(&f, 1), 1);
-    assert_int_equal(counter_value("repair_rows") - repaired, 1);
-    teardown(&f);
-}
-
-static void gc__spares_a_busy_shard_that_lacked_nothing(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, repair_busy, NULL);
 }
 
 /* --- Purge. --- */
@@ -860,7 +808,6 @@ int main(void)
         cmocka_unit_test(gc__gives_a_replica_what_it_missed),
         cmocka_unit_test(gc__repairs_the_slowest_replica_in_one_round),
         cmocka_unit_test(gc__sends_only_the_pages_that_differ),
-        cmocka_unit_test(gc__spares_a_busy_shard_that_lacked_nothing),
         cmocka_unit_test(gc__finds_a_young_orphan_without_asking_about_old_blobs),
         cmocka_unit_test(gc__purges_a_tombstone_that_every_replica_holds),
         cmocka_unit_test(gc__expires_rows_whose_time_has_come),
