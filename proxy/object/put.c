@@ -19,6 +19,7 @@
 #include "proxy/object/event.h"
 #include "proxy/object/manifest.h"
 #include "proxy/object/migration.h"
+#include "proxy/object/put_again.h"
 #include "proxy/object/rename.h"
 #include "proxy/object/replication.h"
 #include "proxy/object/segments.h"
@@ -101,7 +102,7 @@ WAITS int put_begin(struct object_service *s, struct container *c, struct slice 
     if (!put)
         return error_set(err, -ENOMEM, "out of memory");
     put->service = s;
-    put->name = row;
+    put->name = put->loss.name = row;
     put->never_inline = never_inline;
     put->arena = arena;
     put->deadline = deadline;
@@ -367,6 +368,7 @@ WAITS static int commit_plain(struct object_put *put, struct container *c, Rs__R
         rc = held_container(s, c->shard.id, c->policy, c->shard.config, &held, err);
     if (rc)
         return rc;
+    held.shard.loss = &put->loss;
     if (object_condition_empty(condition)) {
         rc = row_write(s->options.rows, &held.shard, put->name, value, deadline, NULL, NULL, err);
     } else {
@@ -412,9 +414,15 @@ WAITS static int commit_version(struct object_put *put, struct container *c, con
 
     if (rc)
         return rc;
+    w.held.shard.loss = &put->loss;
     for (int tries = 0;; tries++) {
         Rs__RowValue next = *value;
 
+        /* A replica may go to another row the next time, whose history says nothing of the lost write's blobs. */
+        if (meta_is_replica(meta) && row_loss_happened(&put->loss)) {
+            rc = error_set(err, -E_UNAVAILABLE, "the write was lost, and has to be sent again");
+            break;
+        }
         rc = head_settled(&w, &head, err);
         if (rc == 0)
             rc = condition_judge(condition, head.present, head.meta, head.row.exists ? head.row.value->size : 0, err);
@@ -441,19 +449,29 @@ WAITS static int commit_version(struct object_put *put, struct container *c, con
 WAITS static int check_new_rules(struct object_put *put, struct container *c, int64_t deadline, struct error *err)
 {
     const struct container *old = put->container;
-    enum encryption_kind    wanted = container_encryption(c).kind;
     uint64_t                room;
-    bool                    weaker = put->seal ? put->seal->record.kind == ENCRYPTION_S3 && wanted == ENCRYPTION_KMS
-                                               : wanted != ENCRYPTION_NONE;
-    bool                    other_key = wanted == ENCRYPTION_KMS && put->seal && put->seal->record.kind == ENCRYPTION_KMS &&
-                                        !slice_equal(container_encryption(c).key_id, container_encryption(old).key_id);
 
-    if ((weaker && wanted != container_encryption(old).kind) || other_key)
+    if (object_put_outdated(put, c))
         return error_set(err, -E_UNAVAILABLE, "the container's default encryption changed during the upload");
     if (c->quota_bytes >= old->quota_bytes && c->quota_count >= old->quota_count)
         return 0;
     int rc = put_quota(put->service, c, put->size, deadline, &room, err);
     return rc ? rc : segments_check_quota(put->service, c, put->size, deadline, &room, err);
+}
+
+void put_describe_bytes(const struct object_put *put, Rs__RowValue *value, Rs__ObjectMeta *meta)
+{
+    meta->encryption = put->seal ? &put->seal->record : NULL;
+    meta->plain_size = put->seal ? put->size : 0;
+    if (put->share)
+        share_describe(put->share, meta);
+    value->size = stored_size(put);
+    if (put->extents) {
+        value->n_extents = put->extent_count;
+        value->extents = put->extents;
+    } else if (put->filled) {
+        value->data = pb_data(slice_of(put->buf->data, put->filled));
+    }
 }
 
 int object_put_commit(struct object_put *put, struct container *c, Rs__ObjectMeta *meta, uint64_t expires_s,
@@ -477,19 +495,9 @@ int object_put_commit(struct object_put *put, struct container *c, Rs__ObjectMet
     rc = lock_check_reach(put->service, meta, err);
     if (rc)
         return rc;
-    meta->encryption = put->seal ? &put->seal->record : NULL;
-    meta->plain_size = put->seal ? put->size : 0;
-    if (put->share)
-        share_describe(put->share, meta);
-    value.size = stored_size(put);
+    put_describe_bytes(put, &value, meta);
     value.counted = true;
     value.expires_s = expires_s;
-    if (put->extents) {
-        value.n_extents = put->extent_count;
-        value.extents = put->extents;
-    } else if (put->filled) {
-        value.data = pb_data(slice_of(put->buf->data, put->filled));
-    }
     if (put->extents && put->container->data_policy != c->data_policy) {   /* It changed while the bytes came. */
         rc = migration_expect(put->service, c, deadline, err);
         if (rc)
@@ -515,7 +523,7 @@ int object_put_commit(struct object_put *put, struct container *c, Rs__ObjectMet
         fsm_move(&put->fsm, PUT_COMMITTED);
         stats_dirty(put->service, c);
     }
-    return event_end(event, rc, meta, value.size, err);
+    return put_renew_stranded(put, event_end(event, rc, meta, value.size, err), err);
 }
 
 struct object_put *object_put_free(struct object_put *put)

@@ -5,6 +5,7 @@
 #include "base/fsm.h"
 #include "proxy/object/hasher.h"
 #include "proxy/object/seal.h"
+#include "storage/row/row_loss.h"
 
 enum { PUT_RECEIVING, PUT_COMPLETE, PUT_COMMITTED };
 
@@ -28,6 +29,7 @@ struct object_put {
     Rs__Extent           **extents;
     size_t                 extent_count;
     struct put_share      *share;        /* NULL: it has bytes of its own. */
+    struct row_loss        loss;         /* Of commits that ended in -E_STALE. */
     struct hasher          hasher;
     struct seal           *seal;         /* NULL: the bytes are stored as they come. */
     uint8_t                digest[16];
@@ -48,6 +50,10 @@ WAITS int container_stats_quick(struct object_service *s, struct container *c, i
 /* Bytes that quotas leave. -EDQUOT: the announced ones (UINT64_MAX: unknown) are more. */
 WAITS int put_quota(struct object_service *s, struct container *c, uint64_t announced, int64_t deadline,
                     uint64_t *ret_room, struct error *err);
+/* Sets all that describes the bytes of a put that has ended. */
+void put_describe_bytes(const struct object_put *put, Rs__RowValue *value, Rs__ObjectMeta *meta);
+/* Passes on the result of a commit. If its blobs may never be proposed again (row_loss.h), it copies them first. */
+WAITS int put_renew_stranded(struct object_put *put, int result, struct error *err);
 /* As object_put_new(), for any row. */
 WAITS int put_begin(struct object_service *s, struct container *c, struct slice row, uint64_t size, int64_t deadline,
                     struct arena *arena, bool never_inline, struct object_put **ret_put, struct error *err);

@@ -88,8 +88,9 @@ int upload_encryption(struct object_service *s, const struct put_encryption *enc
     return rc;
 }
 
-/* Makes the data key, and seals it by the one that follows from 'by' and a fresh salt. */
-static int wrap_fresh(struct seal *seal, const struct crypt_key *by, struct slice context, struct arena *arena)
+/* Seals the data key by the one that follows from 'by' and a fresh salt. */
+static int wrap_key(const struct seal *seal, const struct crypt_key *by, struct slice context, struct arena *arena,
+                    Rs__Encryption *record)
 {
     uint8_t          nonce[CRYPT_NONCE_BYTES];
     uint8_t         *salt = arena_alloc(arena, CRYPT_SALT_BYTES), *wrapped = arena_alloc(arena, CRYPT_WRAPPED_BYTES);
@@ -98,16 +99,24 @@ static int wrap_fresh(struct seal *seal, const struct crypt_key *by, struct slic
 
     if (!salt || !wrapped)
         return -ENOMEM;
-    env_random(seal->env, seal->key.bytes, sizeof seal->key.bytes);
     env_random(seal->env, salt, CRYPT_SALT_BYTES);
     env_random(seal->env, nonce, sizeof nonce);
     rc = crypt_derive(by, slice_of(salt, CRYPT_SALT_BYTES), &wrapping);
     if (rc == 0)
         rc = crypt_wrap(&wrapping, nonce, context, &seal->key, wrapped);
     crypt_wipe(&wrapping);
-    seal->record.salt = pb_data(slice_of(salt, CRYPT_SALT_BYTES));
-    seal->record.wrapped_key = pb_data(slice_of(wrapped, CRYPT_WRAPPED_BYTES));
+    record->salt = pb_data(slice_of(salt, CRYPT_SALT_BYTES));
+    record->wrapped_key = pb_data(slice_of(wrapped, CRYPT_WRAPPED_BYTES));
     return rc;
+}
+
+int seal_lend(const struct seal *seal, struct slice context, struct arena *arena, Rs__Encryption *ret_record,
+              struct crypt_key *ret_key)
+{
+    env_random(seal->env, ret_key->bytes, sizeof ret_key->bytes);
+    *ret_record = seal->record;
+    ret_record->kind = ENCRYPTION_KMS;
+    return wrap_key(seal, ret_key, context, arena, ret_record);
 }
 
 int seal_new(struct object_service *s, const struct put_encryption *encryption, struct slice context,
@@ -122,7 +131,8 @@ int seal_new(struct object_service *s, const struct put_encryption *encryption, 
     seal->env = s->options.env;
     rc = choose_key(s, encryption, arena, &seal->record, &by, err);
     if (rc == 0) {
-        rc = wrap_fresh(seal, &by, context, arena);
+        env_random(seal->env, seal->key.bytes, sizeof seal->key.bytes);
+        rc = wrap_key(seal, &by, context, arena, &seal->record);
         if (rc)
             error_set(err, rc, "the object's key can't be made: %s", error_text(rc));
     }

@@ -34,6 +34,9 @@ struct seal {
 /* In the arena. -ENOTSUP: no master keys; -EINVAL: no customer's key. */
 int  seal_new(struct object_service *s, const struct put_encryption *encryption, struct slice context,
               struct arena *arena, struct seal **ret_seal, struct error *err);
+/* For reading back what was sealed: a record, never to be stored, that opens with '*ret_key' as the given key. */
+int  seal_lend(const struct seal *seal, struct slice context, struct arena *arena, Rs__Encryption *ret_record,
+               struct crypt_key *ret_key);
 /* References the buffer, which has whole frames unless it is the last one. The bytes go to the writer when the next
  * ones come, or at the end. */
 WAITS int seal_add(struct seal *seal, struct blob_writer *writer, struct buf *buf, uint32_t size, struct error *err);

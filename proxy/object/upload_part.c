@@ -272,6 +272,7 @@ int upload_put_commit(struct object_put *put, struct container *c, Rs__Part *par
         rc = held_container(s, c->shard.id, c->policy, c->shard.config, &held, err);
     if (rc)
         return rc;
+    held.shard.loss = &put->loss;
     rc = upload_there(put, &held.shard, deadline, err);
     if (rc == 0)
         rc = part_write(s, &held.shard, put->name, part, put->extents, put->extent_count, deadline, put->arena, err);
@@ -283,7 +284,7 @@ int upload_put_commit(struct object_put *put, struct container *c, Rs__Part *par
             rc = -E_UNSURE;   /* Whether it still belongs to anybody is not known: it has to be sent again. */
     }
     held_drop(&held);
-    rc = gone_is_stale(rc);
+    rc = put_renew_stranded(put, gone_is_stale(rc), err);
     if (rc)
         return rc;
     fsm_move(&put->fsm, PUT_COMMITTED);

@@ -1,4 +1,5 @@
 /* proxy/s3/object_put.c - PutObject, and the steps of every write (write.h). */
+#include "proxy/object/put_again.h"
 #include "proxy/s3/large.h"
 #include "proxy/s3/write.h"
 
@@ -78,26 +79,46 @@ static bool early_copy_head(struct s3_call *c, void *ctx)
     return true;
 }
 
-int s3_write_begin(struct s3_write *w, uint64_t size)
+/* '*ret_put' is the caller's to free, also after a failure. */
+WAITS static int open_put(struct s3_write *w, uint64_t size, struct object_put **ret_put)
 {
     struct s3_call *c = w->c;
-    int             rc = -E_STALE;
+    int             rc = object_put_new(c->os, w->container, w->need.key, size, s3_body_deadline(c), c->arena, ret_put, &c->err);
+
+    if (rc == 0 && w->meta.storage_class.len)
+        rc = object_put_class(*ret_put, s3_pb(w->meta.storage_class), &c->err);
+    if (rc == 0 && w->kind)
+        rc = object_put_checksum(*ret_put, w->kind, &c->err);
+    return rc ? rc : s3_encryption_put(c, w->container, w->need.key, *ret_put);
+}
+
+int s3_write_begin(struct s3_write *w, uint64_t size)
+{
+    int rc = -E_STALE;
 
     for (int attempt = 0; attempt < S3_STALE_ATTEMPTS_MAX && rc == -E_STALE; attempt++) {
         if (attempt && (rc = write_again(w)) != 0)
             return rc;
+        w->put = object_put_free(w->put);
         rc = write_worth(w);
         if (rc == 0)
-            rc = object_put_new(c->os, w->container, w->need.key, size, s3_body_deadline(c), c->arena, &w->put, &c->err);
+            rc = open_put(w, size, &w->put);
     }
-    if (rc == 0 && w->meta.storage_class.len)
-        rc = object_put_class(w->put, s3_pb(w->meta.storage_class), &c->err);
-    if (rc == 0 && w->kind)
-        rc = object_put_checksum(w->put, w->kind, &c->err);
-    if (rc == 0)
-        rc = s3_encryption_put(c, w->container, w->need.key, w->put);
     if (rc == 0 && w->copied)
-        s3_keepalive_start(c, early_copy_head, w);
+        s3_keepalive_start(w->c, early_copy_head, w);
+    return rc;
+}
+
+WAITS static int follow_encryption(struct s3_write *w)
+{
+    struct object_put *fresh = NULL;
+
+    if (!object_put_outdated(w->put, w->container))
+        return 0;
+    int rc = open_put(w, object_put_size(w->put), &fresh);
+    if (rc == 0)
+        return object_put_replace(&w->put, fresh, &w->c->err);
+    object_put_free(fresh);
     return rc;
 }
 
@@ -113,12 +134,15 @@ int s3_archive_current(struct s3_call *c, const struct container *container, str
 int s3_write_commit(struct s3_write *w)
 {
     struct s3_call *c = w->c;
-    struct slice    value = object_put_checksum_value(w->put);
     int             rc = -E_STALE;
 
     for (int attempt = 0; attempt < S3_STALE_ATTEMPTS_MAX && rc == -E_STALE; attempt++) {
         if (attempt && (rc = write_again(w)) != 0)
             return rc;
+        rc = follow_encryption(w);
+        if (rc)
+            continue;
+        struct slice value = object_put_checksum_value(w->put);
         w->meta.checksum_kind = value.size ? w->kind : CHECKSUM_NONE;
         w->meta.checksum = pb_data(value);
         w->meta.checksum_composite = false;

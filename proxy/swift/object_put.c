@@ -1,5 +1,6 @@
 /* proxy/swift/object_put.c - PUT of objects. */
 #include "base/hex.h"
+#include "proxy/object/put_again.h"
 #include "proxy/object/segments.h"
 #include "proxy/object/version_id.h"
 #include "proxy/swift/archive.h"
@@ -148,6 +149,28 @@ WAITS static int follow_owner(struct upload *u)
     return rc ? rc : upload_again(u);
 }
 
+/* '*ret_put' is the caller's to free, also after a failure. */
+WAITS static int open_put(struct upload *u, uint64_t size, struct object_put **ret_put)
+{
+    struct call *c = u->c;
+    int          rc = object_put_new(c->os, u->container, u->name, size, call_body_deadline(c), c->arena, ret_put, &c->err);
+
+    return rc ? rc : key_put(c, u->container, u->name, u->encrypted_like, u->exact_copy, *ret_put);
+}
+
+WAITS static int follow_encryption(struct upload *u)
+{
+    struct object_put *fresh = NULL;
+
+    if (!object_put_outdated(u->put, u->container))
+        return 0;
+    int rc = open_put(u, object_put_size(u->put), &fresh);
+    if (rc == 0)
+        return object_put_replace(&u->put, fresh, &u->c->err);
+    object_put_free(fresh);
+    return rc;
+}
+
 int upload_begin(struct upload *u, uint64_t size)
 {
     struct call  *c = u->c;
@@ -166,9 +189,7 @@ int upload_begin(struct upload *u, uint64_t size)
                 return 412;
         }
         if (rc == 0 || rc == -ENOENT)
-            rc = object_put_new(c->os, u->container, u->name, size, call_body_deadline(c), c->arena, &u->put, &c->err);
-        if (rc == 0)
-            rc = key_put(c, u->container, u->name, u->encrypted_like, u->exact_copy, u->put);
+            rc = open_put(u, size, &u->put);
         if (rc != -E_STALE)
             return rc;
         rc = upload_again(u);
@@ -194,7 +215,8 @@ int upload_commit(struct upload *u)
             rc = archive_before_put(c, u->container, u->name, &u->meta.modified_us);
         if (rc)
             return rc;
-        if (u->container->config->versioning == VERSIONING_ENABLED)
+        rc = follow_encryption(u);
+        if (rc == 0 && u->container->config->versioning == VERSIONING_ENABLED)
             rc = object_name_null_version(c->os, u->container, u->name, call_deadline(c), &c->err);
         if (rc == 0)
             rc = object_put_commit(u->put, u->container, &u->meta, u->expires_s, &u->condition, call_deadline(c), &c->err);

@@ -6,6 +6,7 @@
 
 #include "base/counter.h"
 #include "storage/device/mutant.h"
+#include "storage/row/row_loss.h"
 #include "storage/row/row_notice.h"
 
 COUNTER(row_config_repairs, "Replicas that had missed their shard's configuration row and were given it.");
@@ -159,9 +160,10 @@ int row_target_init(struct row_target *target, struct row_client *client, const 
     target->name = name;
     target->epoch = set.epoch;
     target->replicas = ring_replicas(ring);
-    target->joining = target->skip = 0;
+    target->joining = target->skip = target->accepted = 0;
     target->mark = 0;
     target->moved = target->stale = target->outbid = target->lift = target->met_move = false;
+    target->overruled = target->copying = false;
     target->placed = true;
     target->asked = NULL;
     target->place = NULL;
@@ -206,6 +208,13 @@ WAITS int row_target_renew(struct row_target *target, int64_t deadline)
     target->end = before.end;
     target->unpromised = before.unpromised;
     return rc;
+}
+
+struct row_loss *row_target_loss(const struct row_target *target)
+{
+    struct row_loss *loss = target->asked ? target->asked->loss : NULL;
+
+    return loss && slice_equal(loss->name, target->name) ? loss : NULL;
 }
 
 struct ballot row_next_ballot(struct row_client *client, struct ballot above)

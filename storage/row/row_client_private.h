@@ -56,16 +56,19 @@ struct row_target {
     uint64_t            epoch;
     uint32_t            joining;                    /* Bits: who is still being filled. */
     uint32_t            skip;                       /* Bits: who is not sent accepts. */
+    uint32_t            accepted;                   /* Bits: who is known to have accepted the writer's last own ballot. */
     uint16_t            mark;                       /* In the tags of replies, from bit 16 on. */
     bool                moved;                      /* A replica refused since the ring has changed. */
     bool                stale;                      /* ... or since the shard's configuration has. */
     bool                outbid;                     /* ... or since it has a higher ballot, in the last vote. */
     bool                met_move;                   /* A split or merge has stopped the operation. */
+    bool                overruled;                  /* The caller has to start over, unless its write has taken effect. */
+    bool                copying;                    /* By the first map that it was found by, a range was being copied. */
     bool                placed;                     /* Just these replicas are meant: see storage/row/row_pieces.h. */
     bool                lift;                       /* A value that a quorum holds gets the new ballot all the same. */
     const struct shard *asked;                      /* Of row_target_find(): what it was asked for, ... */
     struct shard       *place;                      /* ... and where it may write what it found. */
-    uint64_t            moves, cut;                 /* Of the map that it was found by; see row_cut_of(). */
+    uint64_t            moves, cut;                 /* Of the map that it was found by: those that have ended; see row_cut_of(). */
     struct slice        end;                        /* Of a piece whose sums must leave out the rows beyond it. */
     struct ballot       unpromised;                 /* Of a plain write, which no quorum has admitted beforehand. */
     uint32_t            replicas;                   /* Of the ring. */
@@ -155,15 +158,17 @@ WAITS int row_vote_collect(struct row_target *target, const struct row_proposal 
  * again, if this row stayed where it is. */
 WAITS int row_vote_here(struct row_target *target, const struct row_proposal *proposal, int64_t deadline,
                         struct ballot *ret_highest, bool *ret_existed);
-/* After -E_UNSURE: did the vote fail for another writer's ballot, so that the replicas may know the outcome? */
-static inline bool row_vote_collided(const struct row_target *target) { return target->outbid && !target->moved && !target->stale; }
+/* After -E_UNSURE: did the vote fail for another writer's ballot or for a newer configuration? Then the replicas may know the outcome. */
+static inline bool row_vote_collided(const struct row_target *target) { return (target->outbid || target->stale) && !target->moved; }
+/* The caller's record of a lost write of this row, or NULL. */
+struct row_loss *row_target_loss(const struct row_target *target);
 /* The error text for an unknown outcome with 'met_move'. */
 #define ROW_MET_MOVE_TEXT "the write met a shard's split or merge, and its outcome is unknown"
 /* Which refusal to report when nobody accepted: what the caller can act on first. */
 int row_telling(int a, int b);
 
 /* Ends a plain write that collided: learns whether it took effect, and writes it again if it did not. Sets the proposal's ballot
- * to the one that counts. 0, a refusal, or -E_UNSURE. */
+ * to the one that counts. A ballot of zero: it was lost in an earlier call. 0, a refusal, or -E_UNSURE. */
 WAITS int row_write_resolve(struct row_target *target, struct row_proposal *proposal, struct ballot above, int64_t deadline,
                             bool *io_existed);
 

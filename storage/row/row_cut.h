@@ -85,6 +85,8 @@ struct row_target;
 WAITS int row_target_find_writable(struct row_target *target, struct row_client *client,
                                    const struct shard *shard, struct slice name, struct shard *place,
                                    int64_t deadline, struct error *err);
+/* For a target that has followed the map since it was found under the cut 'prepared'. */
+WAITS int row_target_mind_cut(const struct row_target *target, uint64_t prepared, int64_t deadline);
 /* row_target_refresh(), after which the change may be sent again. */
 WAITS bool row_target_refresh_writable(struct row_target *target, int64_t deadline);
 

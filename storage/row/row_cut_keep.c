@@ -215,6 +215,13 @@ int row_target_find_writable(struct row_target *target, struct row_client *clien
     return error_set(err, -E_UNAVAILABLE, "the row could not be kept for a backup");
 }
 
+int row_target_mind_cut(const struct row_target *target, uint64_t prepared, int64_t deadline)
+{
+    if (target->cut == 0 || target->cut == prepared || !row_cut_covers(target->name))
+        return 0;
+    return prepare_change(target, target->unpromised, deadline, &prepared);
+}
+
 bool row_target_refresh_writable(struct row_target *target, int64_t deadline)
 {
     uint64_t prepared = target->cut;

@@ -37,63 +37,73 @@ void row_history_forget(struct row_history *history, uint64_t key)
             history->entry[i] = (struct row_history_entry){0};
 }
 
-/* Follows the row's entries back to before `since`, and copies them unless `out` is NULL. Returns their number, or -1
- * at a gap. Entries of a batch that was never committed are not on that chain. */
-static int walk_back(const struct row_history *history, uint64_t key, const struct row_acceptor *row,
-                     struct ballot since, Rs__RowAccepted *out)
+static void copy_entry(const struct row_history_entry *entry, Rs__RowAccepted *out)
+{
+    rs__row_accepted__init(out);
+    out->time = entry->ballot.time;
+    out->node = entry->ballot.node;
+    out->has_parent = entry->has_parent;
+    out->parent_time = entry->parent.time;
+    out->parent_node = entry->parent.node;
+}
+
+/* Follows the row's entries back to before `since` or to a gap, and copies them unless `out` is NULL. Returns their
+ * number. '*ret_before' is the ballot that the row had before them. Entries of a batch that was never committed are
+ * not on that chain. */
+static size_t walk_back(const struct row_history *history, uint64_t key, const struct row_acceptor *row,
+                        struct ballot since, Rs__RowAccepted *out, struct ballot *ret_before)
 {
     uint64_t oldest = history->count > ROW_HISTORY_ENTRIES ? history->count - ROW_HISTORY_ENTRIES : 0;
     struct ballot wanted = row->accepted;
-    int count = 0;
+    size_t count = 0;
 
-    for (uint64_t at = history->count; ballot_compare(wanted, since) >= 0; at--) {
-        if (at == oldest || count == ROW_HISTORY_REPLY_MAX)
-            return -1;
+    for (uint64_t at = history->count; at > oldest && ballot_compare(wanted, since) >= 0; at--) {
         const struct row_history_entry *entry = &history->entry[(at - 1) % ROW_HISTORY_ENTRIES];
+
         if (entry->key != key || ballot_compare(entry->ballot, wanted) != 0)
             continue;
-        if (out) {
-            rs__row_accepted__init(&out[count]);
-            out[count].time = entry->ballot.time;
-            out[count].node = entry->ballot.node;
-            out[count].has_parent = entry->has_parent;
-            out[count].parent_time = entry->parent.time;
-            out[count].parent_node = entry->parent.node;
-        }
+        if (count == ROW_HISTORY_REPLY_MAX)
+            break;
+        if (out)
+            copy_entry(entry, &out[count]);
         count++;
         wanted = entry->replaced;
     }
-    bool maybe_purged = ballot_is_zero(wanted) && ballot_compare(row->floor, since) >= 0;
-    return maybe_purged ? -1 : count;
+    *ret_before = wanted;
+    return count;
 }
 
 void row_history_tell(const struct row_history *history, uint64_t key, const struct row_acceptor *row,
                       struct ballot since, struct arena *arena, Rs__RowReadReply *reply)
 {
+    struct ballot before;
+
     assert(!ballot_is_zero(since));
-    int count = ballot_compare(since, history->closed) < 0 ? -1 : walk_back(history, key, row, since, NULL);
-    if (count < 0)
+    if (ballot_compare(since, history->closed) < 0)
         return;
-    Rs__RowAccepted *entries = arena_array(arena, Rs__RowAccepted, (size_t)count + 1);
-    reply->history = arena_array(arena, Rs__RowAccepted *, (size_t)count + 1);
+    size_t count = walk_back(history, key, row, since, NULL, &before);
+    Rs__RowAccepted *entries = arena_array(arena, Rs__RowAccepted, count + 1);
+    reply->history = arena_array(arena, Rs__RowAccepted *, count + 1);
     if (!entries || !reply->history)
         return;
-    walk_back(history, key, row, since, entries);
-    for (int i = 0; i < count; i++)
+    walk_back(history, key, row, since, entries, &before);
+    bool gap = ballot_compare(before, since) >= 0 && !mutant(MUTANT_MOVED_IS_LOST);
+    bool maybe_purged = ballot_is_zero(before) && ballot_compare(row->floor, since) >= 0;
+    if (gap)
+        copy_entry(&(struct row_history_entry){.ballot = before}, &entries[count++]);
+    for (size_t i = 0; i < count; i++)
         reply->history[i] = &entries[i];
-    reply->n_history = (size_t)count;
-    reply->has_history = true;
+    reply->n_history = count;
+    reply->has_history = !gap && !maybe_purged;
 }
 
 /* --- The writer. --- */
-
-enum descent { UNRELATED, DESCENDANT, UNDETERMINED };
 
 struct proposal {
     struct ballot ballot, parent;
     bool has_parent;
     uint32_t accepted_by;
-    enum descent descent;
+    enum row_descent descent;
 };
 
 static int by_ballot(const void *a, const void *b)
@@ -133,43 +143,65 @@ static size_t merge(const struct row_members *members, const Rs__RowReadReply *c
 }
 
 /* Of all[at]; those before it are done. */
-static enum descent descent_of(const struct proposal *all, size_t at, struct ballot from)
+static enum row_descent descent_of(const struct proposal *all, size_t at, struct ballot from)
 {
     int order = ballot_compare(all[at].ballot, from);
 
     if (order == 0)
-        return DESCENDANT;
+        return ROW_DESCENDANT;
     if (order < 0 || mutant(MUTANT_OUTCOME_NO_LINEAGE))
-        return UNRELATED;
+        return ROW_UNRELATED;
     if (!all[at].has_parent)
-        return UNDETERMINED; /* From a release that names no parents. */
+        return ROW_UNDETERMINED; /* It was written back, or stands before a gap. */
     if (ballot_compare(all[at].parent, from) < 0)
-        return UNRELATED;
+        return ROW_UNRELATED;
     const struct proposal *parent =
         bsearch(&(struct proposal){.ballot = all[at].parent}, all, at, sizeof *all, by_ballot);
-    return parent ? parent->descent : UNDETERMINED;
+    return parent ? parent->descent : ROW_UNDETERMINED;
+}
+
+/* Does the history reach back as far as the writer needs it? */
+static bool suffices(const Rs__RowReadReply *promise, const struct row_inquiry *inquiry)
+{
+    if (promise->has_history || promise->n_history == 0)
+        return promise->has_history;
+    const Rs__RowAccepted *oldest = promise->history[promise->n_history - 1];
+    struct ballot first = {oldest->time, oldest->node};
+    return ballot_compare(first, inquiry->ballot) == 0 || ballot_compare(first, inquiry->settling) == 0;
 }
 
 enum row_outcome row_history_judge(const struct row_members *members, const Rs__RowReadReply *const *promise,
-                                   struct ballot ballot)
+                                   const struct row_inquiry *inquiry, struct ballot of,
+                                   enum row_descent *ret_descent)
 {
     enum row_outcome outcome = ROW_OUTCOME_NOT_YET;
+    uint32_t missing = inquiry->witnesses;
     size_t total = 0;
 
     for (uint8_t replica = 0; replica < members->count; replica++) {
-        if (!promise[replica] || !promise[replica]->has_history)
+        if (!promise[replica])
             return ROW_OUTCOME_UNKNOWN;
+        if (!suffices(promise[replica], inquiry)) /* It may still show that the write took effect. */
+            outcome = ROW_OUTCOME_UNKNOWN;
         total += promise[replica]->n_history;
     }
     struct proposal *all = calloc(total + 1, sizeof *all);
     if (!all)
         return ROW_OUTCOME_UNKNOWN;
     size_t count = merge(members, promise, all);
+    *ret_descent = ballot_compare(of, inquiry->ballot) < 0 ? ROW_UNRELATED : ROW_UNDETERMINED;
     for (size_t i = 0; i < count && outcome != ROW_OUTCOME_APPLIED; i++) {
-        all[i].descent = descent_of(all, i, ballot);
-        if (all[i].descent != UNRELATED && row_quorum(members, all[i].accepted_by))
-            outcome = all[i].descent == DESCENDANT ? ROW_OUTCOME_APPLIED : ROW_OUTCOME_UNKNOWN;
+        struct proposal *one = &all[i];
+        bool settles = ballot_compare(one->ballot, inquiry->settling) == 0;
+
+        one->descent = settles ? inquiry->descent : descent_of(all, i, inquiry->ballot);
+        if (ballot_compare(one->ballot, inquiry->ballot) == 0)
+            missing &= ~one->accepted_by;
+        if (ballot_compare(one->ballot, of) == 0)
+            *ret_descent = one->descent;
+        if (one->descent != ROW_UNRELATED && row_quorum(members, one->accepted_by))
+            outcome = one->descent == ROW_DESCENDANT ? ROW_OUTCOME_APPLIED : ROW_OUTCOME_UNKNOWN;
     }
     free(all);
-    return outcome;
+    return outcome == ROW_OUTCOME_NOT_YET && missing ? ROW_OUTCOME_UNKNOWN : outcome;
 }

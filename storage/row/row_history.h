@@ -48,7 +48,8 @@ void row_history_add(struct row_history *history, const struct row_history_entry
 void row_history_close(struct row_history *history, struct ballot ballot);
 /* The same for one row and all that it has accepted so far, by leaving a gap. */
 void row_history_forget(struct row_history *history, uint64_t key);
-/* Puts the row's accepted ballots from `since` on into the reply, if they are all known. */
+/* Puts the row's accepted ballots from `since` on into the reply, newest first. Before a gap, such as a move leaves,
+ * only the last ballot is known. */
 void row_history_tell(const struct row_history *history, uint64_t key, const struct row_acceptor *row,
                       struct ballot since, struct arena *arena, Rs__RowReadReply *reply);
 
@@ -60,8 +61,23 @@ enum row_outcome {
     ROW_OUTCOME_NOT_YET /* And never, once a higher ballot is chosen. */
 };
 
-/* `promise` has the reply of every member. Each promised a higher ballot, so the histories are final. */
+enum row_descent { ROW_UNDETERMINED, ROW_UNRELATED, ROW_DESCENDANT };
+
+/* What a writer knows of its ballot. */
+struct row_inquiry {
+    struct ballot ballot;
+    /* Bits: who has accepted it. If one of them does not tell so, it has forgotten the row meanwhile. */
+    uint32_t witnesses;
+    /* Unless zero, the writer found ROW_OUTCOME_NOT_YET under this ballot and proposed a value of that descent. A move
+     * loses the histories before it, and the writer no longer needs them. */
+    struct ballot settling;
+    enum row_descent descent;
+};
+
+/* `promise` has the reply of every member. Each promised a higher ballot, so the histories are final.
+ * With ROW_OUTCOME_NOT_YET, '*ret_descent' is that of the ballot `of`. */
 enum row_outcome row_history_judge(const struct row_members *members, const Rs__RowReadReply *const *promise,
-                                   struct ballot ballot);
+                                   const struct row_inquiry *inquiry, struct ballot of,
+                                   enum row_descent *ret_descent);
 
 #endif

@@ -403,7 +403,8 @@ int row_target_piece(struct row_target *target, struct row_client *client, const
 {
     *place = shard_piece(shard->ring, d->map->root.data, d->ballot, d->map->pieces[piece]->id.data);
     int rc = row_target_init(target, client, place, SLICE_NONE, err);
-    target->moves = d->map->moves;
+    target->moves = d->map->moves - pieces_moving(d->map);
+    target->copying = d->map->copying;
     target->cut = row_cut_of(d->map);
     return rc;
 }

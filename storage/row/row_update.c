@@ -1,11 +1,15 @@
 /* Everything that prepares before it proposes: conditional writes, settling a row, and learning the outcome of a write
- * that collided with another (row_history.h). */
+ * that collided with another or with a change of the configuration (row_history.h). */
 #include <assert.h>
+#include <xxhash.h>
 
 #include "base/backoff.h"
 #include "base/counter.h"
 #include "storage/device/mutant.h"
+#include "storage/row/row_bind.h"
 #include "storage/row/row_cut.h"
+#include "storage/row/row_follow.h"
+#include "storage/row/row_loss.h"
 #include "storage/row/row_pieces.h"
 
 COUNTER(row_updates, "Conditional writes.");
@@ -34,10 +38,14 @@ struct proposer {
     struct ballot above;
     struct row_state before, after;
     struct ballot in_doubt; /* Its own ballot that collided, until the outcome is known. */
+    struct ballot settling; /* As in struct row_inquiry. */
+    enum row_descent descent;
     /* Unless zero, every replica must promise and tell its history from here on. That outlasts the doubt if the lost
      * value had blobs: a replica closes its history before it collects them. */
     struct ballot history_since;
+    struct row_follow follow;
     bool lost_blobs;
+    bool deletes;   /* Its own value is a tombstone. */
     bool meta_only; /* Of the first ballot's promises. */
     bool same_data;
     struct absentee *absentee; /* May be NULL. */
@@ -149,26 +157,38 @@ static bool aside_needed(const struct proposer *p, const struct promises *round)
            !row_quorum(&prepare->members, ~round->aside & ~prepare->no);
 }
 
-/* All have promised. The histories of all count, but the value is taken from a quorum without suspects. */
-static void set_aside_from_all(const struct row_target *target, struct promises *round)
+/* No quorum has admitted a plain write. If the settings have changed, a replica that missed the change may be all that
+ * took it, so its writer must not complete it. */
+static bool withdraws(const struct proposer *p, const struct row_prepare *prepare)
 {
+    return p->plain && p->target->overruled && ballot_compare(prepare->highest.accepted, p->in_doubt) == 0 &&
+           !mutant(MUTANT_STALE_RESENT);
+}
+
+/* All have promised. The histories of all count, but the value is taken from a quorum without suspects, and without
+ * those who hold a write that is withdrawn. */
+static void set_aside_from_all(const struct proposer *p, struct promises *round)
+{
+    const struct row_target *target = p->target;
+    uint32_t withdrawn = withdraws(p, &round->prepare) ? round->prepare.holders : 0, aside = withdrawn;
     struct row_prepare others;
-    uint32_t suspects = 0;
 
     row_prepare_init(&others, &target->members);
     for (uint8_t i = 0; i < target->members.count; i++) {
         struct row_seen seen = row_seen_of(round->reply[i]);
 
         if (row_ballot_suspect(target, seen.accepted, UINT32_C(1) << i))
-            suspects |= UINT32_C(1) << i;
-        else if (others.fsm.now == ROW_PREPARE_ASKING)
+            aside |= UINT32_C(1) << i;
+        if (!(aside >> i & 1) && others.fsm.now == ROW_PREPARE_ASKING)
             row_prepare_yes(&others, i, &seen);
     }
-    if (!suspects || others.fsm.now != ROW_PREPARE_PROMISED || ballot_is_zero(others.highest.accepted))
+    if (!aside || others.fsm.now != ROW_PREPARE_PROMISED)
+        return;
+    if (ballot_is_zero(others.highest.accepted) && aside != withdrawn)
         return;
     others.unanimous = true;
     round->prepare = others;
-    round->aside = suspects;
+    round->aside = aside;
 }
 
 static int64_t within(const struct proposer *p, int64_t ms, int64_t deadline)
@@ -231,7 +251,7 @@ WAITS static int collect_promises(struct proposer *p, struct promises *round, st
             patience = within(p, ROW_HEDGE_MS, deadline);
     }
     if (prepare->fsm.now == ROW_PREPARE_PROMISED && unanimous)
-        set_aside_from_all(p->target, round);
+        set_aside_from_all(p, round);
     if (prepare->fsm.now == ROW_PREPARE_PROMISED)
         return 0;
     if (prepare->fsm.now == ROW_PREPARE_CORRUPT)
@@ -281,27 +301,74 @@ static int own_value(struct proposer *p, struct decision *d)
     if (!next)
         return error_set(p->err, -EINVAL, "nothing was decided");
     keep_pieces(p->target, &p->before, next);
+    if (p->target->name.size == 0)
+        row_bind_keep_mark(&p->before, next);
     d->step = PROPOSE_OWN;
     int rc = row_proposal_pack(&d->proposal, next, p->err);
     d->proposal.same_data = p->same_data;
     return rc;
 }
 
-static int choose(struct proposer *p, const struct promises *round, struct decision *d)
+/* The value of a row that has none, to be accepted above a write that is withdrawn. */
+static int pack_tombstone(struct row_proposal *proposal)
+{
+    Rs__RowValue value = RS__ROW_VALUE__INIT;
+
+    value.tombstone = true;
+    int rc = row_proposal_pack(proposal, &value, NULL);
+    proposal->repair = true;
+    return rc;
+}
+
+/* '*ret_descent' is that of the highest value. */
+static enum row_outcome judge_outcome(const struct proposer *p, const struct promises *round,
+                                      enum row_descent *ret_descent)
+{
+    struct row_inquiry inquiry = {.ballot = p->history_since};
+
+    if (!round->prepare.unanimous)
+        return ROW_OUTCOME_NOT_YET;
+    if (!ballot_is_zero(p->in_doubt))
+        inquiry = (struct row_inquiry){p->in_doubt, p->target->accepted, p->settling, p->descent};
+    return row_history_judge(&p->target->members, round->reply, &inquiry, round->prepare.highest.accepted,
+                             ret_descent);
+}
+
+/* The histories lack the ballot in doubt, and another value is chosen. 0: the writer may propose anew. */
+static int end_doubt(struct proposer *p, struct ballot chosen)
+{
+    if (p->follow.maybe_renumbered && ballot_compare(chosen, p->in_doubt) > 0 &&
+        ballot_compare(chosen, p->settling) != 0)
+        return -E_UNSURE;
+    counter_inc(row_collisions_lost);
+    p->in_doubt = (struct ballot){0};
+    if (!p->lost_blobs)
+        p->history_since = (struct ballot){0};
+    return p->target->overruled ? -E_STALE : 0;
+}
+
+/* The row's present replicas do not know what the former ones collect, so the lost blobs are never proposed again. */
+static int strand_blobs(struct row_target *target)
+{
+    if (ballot_is_zero(target->asked->config))
+        return -E_UNSURE; /* Such a caller does not start over. */
+    target->overruled = true;
+    return -E_STALE;
+}
+
+static int choose(struct proposer *p, const struct promises *round, struct ballot ballot, struct decision *d)
 {
     const struct row_prepare *prepare = &round->prepare;
     const Rs__RowReadReply *value = prepare->source < ROW_REPLICAS_MAX ? round->reply[prepare->source] : NULL;
     bool empty = value == NULL;
     /* A value that is set aside stays the highest until another is accepted above it. */
-    bool chosen = empty || (!round->aside && row_quorum(&p->target->members, prepare->holders));
+    bool chosen = !round->aside && (empty || row_quorum(&p->target->members, prepare->holders));
     bool doubt = !ballot_is_zero(p->in_doubt);
-    enum row_outcome outcome = ROW_OUTCOME_NOT_YET;
+    enum row_descent descent = ROW_UNDETERMINED;
+    enum row_outcome outcome = judge_outcome(p, round, &descent);
 
     assert(!p->meta_only || (!doubt && !p->absentee));
     *d = (struct decision){.step = PROPOSE_AGAIN};
-    if (prepare->unanimous)
-        outcome =
-            row_history_judge(&p->target->members, round->reply, doubt ? p->in_doubt : p->history_since);
     if (outcome == ROW_OUTCOME_UNKNOWN)
         return -E_UNSURE;
     if (outcome == ROW_OUTCOME_APPLIED) {
@@ -314,16 +381,17 @@ static int choose(struct proposer *p, const struct promises *round, struct decis
     }
     if (doubt && !chosen) {
         d->code = -E_OUTBID; /* The next round tells. */
-        return row_proposal_copy(&d->proposal, value, p->arena);
+        p->settling = ballot;
+        p->descent = descent;
+        return empty ? pack_tombstone(&d->proposal) : row_proposal_copy(&d->proposal, value, p->arena);
     }
-    if (doubt) {
-        counter_inc(row_collisions_lost);
-        p->in_doubt = (struct ballot){0};
-        if (!p->lost_blobs)
-            p->history_since = (struct ballot){0};
-    }
+    int rc = doubt ? end_doubt(p, prepare->highest.accepted) : 0;
+    if (rc)
+        return rc;
+    if (p->lost_blobs && p->follow.moved)
+        return strand_blobs(p->target);
     p->before = (struct row_state){0};
-    int rc = empty ? 0 : row_state_of(value, want_of(p), p->arena, &p->before);
+    rc = empty ? 0 : row_state_of(value, want_of(p), p->arena, &p->before);
     if (rc == 0)
         rc = own_value(p, d);
     if (rc || d->step == PROPOSE_OWN)
@@ -354,7 +422,9 @@ WAITS static int propose(struct proposer *p, const struct decision *d)
     if (rc != -E_UNSURE || !row_vote_collided(p->target))
         return rc;
     p->in_doubt = d->proposal.ballot;
+    p->settling = (struct ballot){0};
     p->lost_blobs |= d->proposal.blobs;
+    p->deletes = d->proposal.flags & ROW_FLAG_TOMBSTONE;
     if (ballot_is_zero(p->history_since))
         p->history_since = p->in_doubt;
     return -E_OUTBID;
@@ -373,7 +443,7 @@ WAITS static int try_ballot(struct proposer *p)
     int rc = collect_promises(p, &round, ballot);
     p->above = ballot_max(ballot, round.prepare.outbid);
     if (rc == 0)
-        rc = choose(p, &round, &d);
+        rc = choose(p, &round, ballot, &d);
     rpc_fan_close(&round.fan);
     if (rc)
         return rc;
@@ -400,18 +470,20 @@ WAITS static int back_off(struct row_client *client, int tries, int64_t deadline
     return until >= deadline ? -E_UNAVAILABLE : task_sleep_until(until);
 }
 
-/* A writer that needs the histories cannot start over. The histories still hold if no range has moved. */
-WAITS static bool follow_map(struct proposer *p)
+/* A writer that needs the histories cannot start over, and follows the configuration instead. */
+WAITS static int follow_config(struct proposer *p, struct row_turn *turn)
 {
-    uint64_t moves = p->target->moves;
+    if (!p->target->stale || ballot_is_zero(p->history_since))
+        return 0;
+    int rc = row_follow(&p->follow, p->target, !ballot_is_zero(p->in_doubt), p->deadline);
+    if (p->follow.moved)
+        row_turn_release(turn); /* Each piece has turns of its own. */
+    return rc;
+}
 
-    if (ballot_is_zero(p->history_since))
-        return false;
-    p->target->stale = true;
-    if (!row_target_refresh_writable(p->target, p->deadline))
-        return false;
-    p->target->met_move = p->target->moves != moves;
-    return !p->target->met_move;
+static bool must_start_over(const struct proposer *p)
+{
+    return p->target->overruled && ballot_is_zero(p->in_doubt);
 }
 
 WAITS static int try_ballots(struct proposer *p, struct row_turn *turn)
@@ -419,7 +491,9 @@ WAITS static int try_ballots(struct proposer *p, struct row_turn *turn)
     for (int tries = 0; tries < ROW_TRIES_MAX; tries++) {
         /* A read must not outbid the writer whose turn it is, and a history does not last. */
         bool urgent = !p->decide || !ballot_is_zero(p->history_since);
-        int rc = row_target_turn(p->target, turn, urgent ? ROW_TURN_URGENT : ROW_TURN_PROCESS, p->deadline);
+        int rc = follow_config(p, turn);
+        if (rc == 0)
+            rc = row_target_turn(p->target, turn, urgent ? ROW_TURN_URGENT : ROW_TURN_PROCESS, p->deadline);
         if (rc == 0 && tries) {
             counter_inc(row_update_contended);
             rc = back_off(p->target->client, tries - 1, p->deadline);
@@ -428,8 +502,13 @@ WAITS static int try_ballots(struct proposer *p, struct row_turn *turn)
             return rc;
         rc = try_ballot(p);
         p->meta_only = false; /* A later one may have to propose what it finds. */
-        if (rc == -E_OUTBID || (rc == -E_STALE && follow_map(p)))
+        if (rc == -E_OUTBID)
             continue;
+        if (rc == -E_STALE && !ballot_is_zero(p->history_since) && !must_start_over(p)) {
+            p->target->stale = true;
+            tries--; /* row_follow() has a limit of its own. */
+            continue;
+        }
         if (rc != -E_EPOCH || !ballot_is_zero(p->history_since))
             return rc;
         /* Nobody accepted. Promises of the old epoch count for nothing in the new one. */
@@ -440,15 +519,36 @@ WAITS static int try_ballots(struct proposer *p, struct row_turn *turn)
     return -E_UNAVAILABLE;
 }
 
+static uint64_t identify_replicas(const struct row_target *target)
+{
+    return XXH3_64bits_withSeed(target->shard->id, SHARD_ID_BYTES, target->epoch);
+}
+
 WAITS static int run(struct proposer *p)
 {
+    struct row_target *target = p->target;
+    struct row_loss *loss = p->decide || p->plain ? row_target_loss(target) : NULL;
+    uint64_t replicas = loss ? identify_replicas(target) : 0;
     struct row_turn turn = {.client = NULL};
-    int rc = try_ballots(p, &turn);
 
+    if (loss && row_loss_happened(loss)) {
+        loss->stranded |= loss->replicas != replicas;
+        if (loss->stranded)
+            return strand_blobs(target);
+        p->history_since = loss->since;
+        p->lost_blobs = true;
+    }
+    int rc = try_ballots(p, &turn);
     row_turn_release(&turn);
+    row_follow_end(&p->follow, target);
+    if (rc == 0 && target->overruled && !mutant(MUTANT_STALE_RESENT))
+        return row_bind_admit(target->client, target->asked, !p->plain, p->deletes, p->deadline);
+    if (loss && p->lost_blobs)
+        *loss = (struct row_loss){
+            .name = loss->name, .since = p->history_since, .stranded = p->follow.moved, .replicas = replicas};
     /* After any other result, the caller might propose the same blobs again, unseen by garbage collection. */
-    bool final = rc == 0 || rc == -E_CONDITION || rc == -ENOENT;
-    if (ballot_is_zero(p->in_doubt) && (final || !p->lost_blobs))
+    bool final = rc == 0 || rc == -E_CONDITION || rc == -ENOENT || (rc == -E_STALE && target->overruled);
+    if (ballot_is_zero(p->in_doubt) && (final || loss || !p->lost_blobs))
         return rc;
     return error_set(p->err, -E_UNSURE, "the write collided with another, and its outcome is unknown");
 }
@@ -485,7 +585,8 @@ WAITS int row_write_resolve(struct row_target *target, struct row_proposal *prop
                          .before = {.exists = *io_existed},
                          .in_doubt = proposal->ballot,
                          .history_since = proposal->ballot,
-                         .lost_blobs = proposal->blobs};
+                         .lost_blobs = proposal->blobs,
+                         .deletes = proposal->flags & ROW_FLAG_TOMBSTONE};
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     int rc = run(&p);
@@ -516,7 +617,7 @@ WAITS static int update(struct row_client *client, const struct shard *shard, st
         rc = row_target_find_writable(&target, client, shard, name, &place, p.deadline, err);
         if (rc == 0)
             rc = run(&p);
-    } while (row_division_again(client, shard, rc, &tries, p.deadline));
+    } while (!target.overruled && row_division_again(client, shard, rc, &tries, p.deadline));
     if (rc == 0 && name.size == 0 && p.before.exists && p.before.value->pieces &&
         row_division_announce(client, shard, p.deadline))
         rc = -E_UNSURE;

@@ -3,6 +3,7 @@
 
 #include "base/counter.h"
 #include "storage/row/row_cut.h"
+#include "storage/row/row_loss.h"
 #include "storage/row/row_notice.h"
 #include "storage/row/row_pieces.h"
 
@@ -123,6 +124,8 @@ WAITS int row_vote_collect(struct row_target *target, const struct row_proposal 
         row_vote_step(&vote, replica, row_answer_of(reply->code, reply->sent), highest, body && body->existed);
     }
     rpc_fan_close(&fan);
+    if (!proposal->repair)
+        target->accepted |= vote.yes;
     if (vote.fsm.now == ROW_VOTE_COMMITTED)
         row_notice_chosen(target, target->name, proposal->ballot, proposal);
     if (ret_highest)
@@ -135,8 +138,9 @@ WAITS int row_vote_collect(struct row_target *target, const struct row_proposal 
 WAITS int row_vote_here(struct row_target *target, const struct row_proposal *proposal, int64_t deadline,
                         struct ballot *ret_highest, bool *ret_existed)
 {
+    if (!proposal->repair)
+        target->accepted = 0;
     int rc = row_vote_collect(target, proposal, 0, deadline, ret_highest, ret_existed);
-
     for (int tries = 0; rc == -E_UNSURE && tries < ROW_TRIES_MAX && row_target_refresh_writable(target, deadline); tries++) {
         bool existed = false;
 
@@ -169,10 +173,15 @@ WAITS static int write_again(struct row_target *target, const struct row_proposa
 /* Where the row is now. */
 WAITS static int write_there(struct row_target *target, struct row_proposal *proposal, int64_t deadline, bool *ret_existed)
 {
-    struct ballot   highest = { 0 };
-    struct row_turn turn = { .client = NULL };
-    int             rc = -E_OUTBID;
+    const struct row_loss *loss = row_target_loss(target);
+    struct ballot          highest = { 0 };
+    struct row_turn        turn = { .client = NULL };
+    int                    rc = -E_OUTBID;
 
+    if (loss && row_loss_happened(loss)) {
+        proposal->ballot = (struct ballot) { 0 };
+        return row_write_resolve(target, proposal, highest, deadline, ret_existed);
+    }
     for (int tries = 0; rc == -E_OUTBID && tries < ROW_TRIES_MAX; tries++) {
         if (tries)
             counter_inc(row_write_outbid);
@@ -211,7 +220,7 @@ WAITS int row_write(struct row_client *client, const struct shard *shard, struct
     do {
         rc = row_target_find_writable(&target, client, shard, name, &place, deadline, err);
         rc = rc ? rc : write_there(&target, &proposal, deadline, &existed);
-    } while (row_division_again(client, shard, rc, &tries, deadline));
+    } while (!target.overruled && row_division_again(client, shard, rc, &tries, deadline));
     row_proposal_done(&proposal);
     if (rc == -E_UNSURE)
         counter_inc(row_write_unsure);

@@ -8,10 +8,11 @@
 
 #include "base/bytes.h"
 #include "base/counter.h"
+#include "storage/row/row_bind.h"
 
 COUNTER(sim_rows_damaged, "Simulator: rows read whose bytes were not those of their id.");
 
-enum { ID_BYTES = 8, STEP_MS = 3000, SET_ADDS_A_LISTING = 50 };
+enum { ID_BYTES = 8, STEP_MS = 3000, SET_ADDS_A_LISTING = 50, STALE_TRIES = 100, SETTINGS_CACHES = 5 };
 
 void rows_shard(struct run *run, struct shard *ret_shard)
 {
@@ -93,6 +94,54 @@ static enum history_outcome outcome_of(int rc)
     return rc == 0 ? HISTORY_OK : rc == -E_UNAVAILABLE ? HISTORY_NEVER : HISTORY_OPEN;
 }
 
+/* The workload's state in scenarios that change the shard's settings. */
+struct settings {
+    struct ballot acknowledged;               /* Of the latest change. */
+    struct ballot cached[SETTINGS_CACHES];    /* As proxies have them: clients share these. */
+};
+
+/* One write under the settings that its client has cached. */
+struct attempt {
+    struct run    *run;
+    struct life   *life;
+    struct shard   shard;
+    struct ballot *cached;   /* NULL: the scenario has no settings. */
+    struct ballot  binding;  /* Acknowledged before the write began. */
+    uint32_t       tries;
+};
+
+static struct attempt begin_attempt(struct run *run, struct life *life, uint32_t client)
+{
+    struct attempt attempt = { .run = run, .life = life };
+
+    rows_shard(run, &attempt.shard);
+    if (run->scenario->prepare != rows_settings_prepare)
+        return attempt;
+    struct settings *settings = run_workload(run, sizeof *settings);
+    attempt.cached = &settings->cached[client % SETTINGS_CACHES];
+    attempt.shard.config = *attempt.cached;
+    attempt.binding = settings->acknowledged;
+    return attempt;
+}
+
+/* Judges the result. After -E_STALE it reads the settings, as a proxy does. */
+static WAITS bool attempt_again(struct attempt *attempt, int *io_rc, struct arena *arena)
+{
+    struct row_state config;
+
+    if (*io_rc == 0 && ballot_compare(attempt->shard.config, attempt->binding) < 0)
+        sim_fail(&attempt->run->cluster.sim, "a write was acknowledged under settings that had been replaced before it began");
+    if (*io_rc != -E_STALE || !attempt->cached)
+        return false;
+    if (++attempt->tries == STALE_TRIES ||
+        row_read(attempt->life->rows, &attempt->shard, SLICE_NONE, ROW_META, deadline_of(attempt->life), arena, &config, NULL)) {
+        *io_rc = -E_UNAVAILABLE;   /* -E_STALE promises that the write never takes effect. */
+        return false;
+    }
+    attempt->shard.config = *attempt->cached = config.ballot;
+    return true;
+}
+
 static WAITS int do_read(struct run *run, struct life *life, uint32_t client, uint32_t key, int64_t deadline)
 {
     enum row_want    want = rng_chance(run_rng(run), 1, 2) ? ROW_FULL : ROW_META;
@@ -117,15 +166,17 @@ static WAITS int do_read(struct run *run, struct life *life, uint32_t client, ui
 
 static WAITS void do_write(struct run *run, struct life *life, uint32_t client, uint32_t key, uint64_t id)
 {
-    struct shard shard;
-    struct arena arena;
-    char         name[16];
-    uint32_t     op = run_begin(run, client, key, HISTORY_WRITE, id, 0);
-    int          rc;
+    struct attempt attempt = begin_attempt(run, life, client);
+    struct arena   arena;
+    char           name[16];
+    uint32_t       op = run_begin(run, client, key, HISTORY_WRITE, id, 0);
+    int            rc;
 
-    rows_shard(run, &shard);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    rc = row_write(life->rows, &shard, key_name(key, name), make_value(run, &arena, id), deadline_of(life), NULL, NULL, NULL);
+    const Rs__RowValue *value = make_value(run, &arena, id);
+    do
+        rc = row_write(life->rows, &attempt.shard, key_name(key, name), value, deadline_of(life), NULL, NULL, NULL);
+    while (attempt_again(&attempt, &rc, &arena));
     run_end(run, op, outcome_of(rc), 0, rc);
     arena_done(&arena);
 }
@@ -170,17 +221,18 @@ static WAITS void do_swap(struct run *run, struct life *life, uint32_t client, u
                           uint64_t value)
 {
     struct swap      swap = { run, expected, value };
-    struct shard     shard;
+    struct attempt   attempt = begin_attempt(run, life, client);
     struct row_state before;
     struct arena     arena;
     char             name[16];
     uint32_t         op = run_begin(run, client, key, HISTORY_SWAP, value, expected);
     int              rc;
 
-    rows_shard(run, &shard);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    rc = row_update(life->rows, &shard, key_name(key, name), swap_decide, &swap, deadline_of(life), &arena, &before,
-                    NULL, NULL);
+    do
+        rc = row_update(life->rows, &attempt.shard, key_name(key, name), swap_decide, &swap, deadline_of(life), &arena, &before,
+                        NULL, NULL);
+    while (attempt_again(&attempt, &rc, &arena));
     run_end(run, op, rc == -E_CONDITION ? HISTORY_REFUSED : outcome_of(rc), 0, rc);
     arena_done(&arena);
 }
@@ -254,20 +306,60 @@ static WAITS void do_list(struct run *run, struct life *life, uint32_t client)
         ;
 }
 
-WAITS int rows_prepare(struct run *run, struct life *life)
+static WAITS int write_config(struct run *run, struct life *life, struct ballot *ret_ballot)
 {
     Rs__RowValue config = RS__ROW_VALUE__INIT;
     struct shard shard;
 
     rows_shard(run, &shard);
     config.meta = (ProtobufCBinaryData) { .len = 1, .data = (uint8_t *)(uintptr_t)"c" };
-    return row_write(life->rows, &shard, SLICE_NONE, &config, deadline_of(life), NULL, NULL, NULL);
+    return row_write(life->rows, &shard, SLICE_NONE, &config, deadline_of(life), ret_ballot, NULL, NULL);
 }
 
-WAITS void rows_step(struct run *run, struct life *life, uint32_t client)
+WAITS int rows_prepare(struct run *run, struct life *life)
+{
+    return write_config(run, life, NULL);
+}
+
+WAITS int rows_settings_prepare(struct run *run, struct life *life)
+{
+    struct settings *settings = run_workload(run, sizeof *settings);
+    int              rc = write_config(run, life, &settings->acknowledged);
+
+    for (uint32_t i = 0; i < SETTINGS_CACHES; i++)
+        settings->cached[i] = settings->acknowledged;
+    return rc;
+}
+
+static int settings_decide(void *ctx, const struct row_state *now, struct arena *arena, Rs__RowValue **ret_value,
+                           struct error *err)
+{
+    (void)ctx;
+    (void)err;
+    *ret_value = arena_new(arena, Rs__RowValue);
+    rs__row_value__init(*ret_value);
+    (*ret_value)->meta = now->value->meta;
+    return 0;
+}
+
+static WAITS void do_change_settings(struct run *run, struct life *life)
+{
+    struct settings *settings = run_workload(run, sizeof *settings);
+    struct shard     shard;
+    struct ballot    ballot;
+    struct arena     arena;
+
+    rows_shard(run, &shard);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    if (row_update(life->rows, &shard, SLICE_NONE, settings_decide, NULL, deadline_of(life), &arena, NULL, &ballot, NULL) == 0 &&
+        row_bind(life->rows, &shard, deadline_of(life), NULL) == 0 && ballot_compare(ballot, settings->acknowledged) > 0)
+        settings->acknowledged = ballot;
+    arena_done(&arena);
+}
+
+static WAITS void step_on_key(struct run *run, struct life *life, uint32_t client, uint32_t key)
 {
     struct rng *rng = run_rng(run);
-    uint32_t    key = (uint32_t)rng_below(rng, run->scenario->keys);
 
     if (run->scenario->deletes && rng_chance(rng, 1, 3)) {
         do_write(run, life, client, key, 0);
@@ -295,6 +387,19 @@ WAITS void rows_step(struct run *run, struct life *life, uint32_t client)
     default:
         do_read(run, life, client, key, deadline_of(life));
     }
+}
+
+WAITS void rows_step(struct run *run, struct life *life, uint32_t client)
+{
+    step_on_key(run, life, client, (uint32_t)rng_below(run_rng(run), run->scenario->keys));
+}
+
+WAITS void rows_settings_step(struct run *run, struct life *life, uint32_t client)
+{
+    if (rng_chance(run_rng(run), 1, 8))
+        do_change_settings(run, life);
+    else
+        step_on_key(run, life, client, client % run->scenario->keys);
 }
 
 WAITS void rows_burst_step(struct run *run, struct life *life, uint32_t client)

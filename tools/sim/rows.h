@@ -12,6 +12,9 @@ WAITS void rows_burst_step(struct run *run, struct life *life, uint32_t client);
 WAITS void rows_set_step(struct run *run, struct life *life, uint32_t client);
 /* Writes a configuration for their shard, without which it is never divided. */
 WAITS int  rows_prepare(struct run *run, struct life *life);
+/* Clients also change the shard's settings, and write under those that they have cached. Each client keeps to one key. */
+WAITS int  rows_settings_prepare(struct run *run, struct life *life);
+WAITS void rows_settings_step(struct run *run, struct life *life, uint32_t client);
 WAITS void rows_write(struct run *run, struct life *life, uint32_t key);
 /* The history does not know of it, so no read may ever return it. */
 WAITS int rows_write_unrecorded(struct run *run, struct life *life, uint32_t key);

@@ -627,6 +627,26 @@ WAITS void s3_slow_reads_step(struct run *run, struct life *life, uint32_t clien
         do_put(run, life, client, key);
 }
 
+WAITS void s3_settings_step(struct run *run, struct life *life, uint32_t client)
+{
+    uint32_t           key = (uint32_t)rng_below(run_rng(run), run->scenario->keys);
+    uint8_t            value = (uint8_t)rng_between(run_rng(run), 'a', 'z');
+    struct meta_change change = { SLICE("n"), slice_of(&value, 1) };
+    struct s3_going    g;
+
+    if (rng_chance(run_rng(run), 3, 4)) {
+        s3_slow_reads_step(run, life, client);
+        return;
+    }
+    run_await_burst(run);
+    int rc = go(&g, run, life, key);
+    if (rc == 0)
+        rc = container_update(life->objects, g.container, &(struct config_changes) { .meta = &change, .meta_count = 1 }, g.deadline, NULL);
+    if (rc)
+        sim_fail(&run->cluster.sim, "without any fault, a change of settings ended with %s", error_name(rc));
+    s3_going_ends(&g);
+}
+
 WAITS void s3_bursts_step(struct run *run, struct life *life, uint32_t client)
 {
     run_await_burst(run);

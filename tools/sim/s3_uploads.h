@@ -13,5 +13,7 @@ WAITS void s3_copies_step(struct run *run, struct life *life, uint32_t client);
 WAITS int  s3_uploads_prepare(struct run *run, struct life *life);
 WAITS int  s3_uploads_verify(struct run *run, struct life *life, uint32_t key);
 WAITS int  s3_uploads_strays(struct run *run, struct life *life);
+/* s3_slow_reads_step(), beside changes of the containers' metadata. */
+WAITS void s3_settings_step(struct run *run, struct life *life, uint32_t client);
 
 #endif

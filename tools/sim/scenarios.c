@@ -224,6 +224,20 @@ const struct scenario scenarios[] = {
         .calm = 2, .keys = 7, .clients = 2, .steps = 400, .think_ms = 600, .step = rows_step, .prepare = rows_prepare, .verify = rows_verify,
     },
     {
+        .name = "rows-settings", .summary = "two registers of a shard whose settings change, without faults: no outcome stays unknown",
+        .options = ROWS, .keys = 2, .clients = 2, .steps = 120, .step = rows_settings_step, .prepare = rows_settings_prepare, .verify = rows_verify,
+    },
+    {
+        .name = "rows-settings-pieces", .summary = "the same with one writer a key, while the shard is divided and joined again",
+        .options = ROWS_PIECES, .keys = 12, .clients = 2, .steps = 600, .think_ms = 50, .deletes = true,
+        .step = rows_settings_step, .prepare = rows_settings_prepare, .verify = rows_verify,
+    },
+    {
+        .name = "rows-settings-crash", .summary = "settings change and pieces move; kills, power cuts, slow disks, partitions, clocks",
+        .options = ROWS_PIECES, .faults = FAULT_KILL | FAULT_POWER | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK | FAULT_CLOCK,
+        .keys = 5, .clients = 2, .steps = 400, .think_ms = 100, .step = rows_settings_step, .prepare = rows_settings_prepare, .verify = rows_verify,
+    },
+    {
         .name = "rows-rot", .summary = "registers; records in one node's index rot, while nodes are killed and cut off",
         .options = { ROW_NODES(3, 3), .scrub_s = 10 }, .faults = FAULT_KILL | FAULT_POWER | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
         .calm = 3, .keys = 4, .clients = 2, .steps = 400, .think_ms = 400, .deletes = true, .step = rows_damage_step,
@@ -421,6 +435,12 @@ const struct scenario scenarios[] = {
         .name = "s3-shares", .summary = "copies that share blobs race with garbage collection; no faults, so every object must be readable",
         .options = { OBJECT_NODES(3), .gc_ms = 250, .purge_ms = 20000 },
         .keys = 7, .clients = 2, .steps = 200, .think_ms = 1500, .step = s3_shares_step, .prepare = s3_uploads_prepare,
+        .verify = s3_uploads_verify, .orphans = s3_uploads_strays, .free_workload = s3_workload_free,
+    },
+    {
+        .name = "s3-settings", .summary = "bursts of writes beside changes of their containers' settings; no faults, so nothing may fail",
+        .options = { OBJECT_NODES(6), .gc_ms = 1000, .purge_ms = 20000 },
+        .keys = 2, .clients = 1, .steps = 60, .step = s3_settings_step, .prepare = s3_uploads_prepare,
         .verify = s3_uploads_verify, .orphans = s3_uploads_strays, .free_workload = s3_workload_free,
     },
     {

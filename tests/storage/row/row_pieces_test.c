@@ -619,69 +619,6 @@ static void head_start(struct row_cluster *c, void *dies)
 static void pieces__a_read_waits_for_a_map_that_one_replica_has(void **s) { (void)s; row_cluster_run(6, 3, head_start, NULL); }
 static void pieces__a_read_decides_a_map_that_was_left_on_one_replica(void **s) { row_cluster_run(6, 3, head_start, s); }
 
-/* Lets one replica accept a write of "x", and closes that name's range before the others see the write. */
-struct overtaken {
-    struct rpc_method real;
-    struct row_cluster *c;
-    struct wait_group closed;
-};
-
-static int overtaken_handler(void *ctx, const struct rpc_request *request, struct rpc_message *reply,
-                             struct error *err)
-{
-    const Rs__RowAcceptRequest *q = (const Rs__RowAcceptRequest *)request->message->head;
-    struct overtaken *o = ctx;
-    bool first = q->device == row_cluster_holder(o->c, 0)->id;
-
-    if (q->name.len && !first)
-        wait_group_wait_shielded(&o->closed);
-    int rc = o->real.handler(o->real.ctx, request, reply, err);
-    if (q->name.len && first) {
-        struct shard shard = unchecked(o->c);
-
-        o->c->rpc->methods[METHOD_ROW_ACCEPT] = o->real;
-        assert_int_equal(
-            row_pieces_move(o->c->client, &shard, o->c->shard.config, &from_m, row_cluster_soon(o->c)), 0);
-        wait_group_done(&o->closed);
-    }
-    return rc;
-}
-
-static void overtaken(struct row_cluster *c, void *conditional)
-{
-    struct rpc_method *m = &c->rpc->methods[METHOD_ROW_ACCEPT];
-    struct overtaken o = {.real = *m, .c = c};
-    Rs__RowValue value = RS__ROW_VALUE__INIT;
-    struct error err = {0};
-    struct fixture f;
-    struct arena arena;
-    int rc;
-
-    setup(&f, c, 0);
-    assert_int_equal(put(c, "x", "old", false), 0);
-    row_cluster_quiet(c);
-    m->handler = overtaken_handler;
-    m->ctx = &o;
-    wait_group_add(&o.closed, 1);
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    if (conditional)
-        rc = row_update(c->client, &c->shard, SLICE("x"), configure_decide, NULL, row_cluster_soon(c), &arena,
-                        NULL, NULL, &err);
-    else
-        rc = row_write(c->client, &c->shard, SLICE("x"), &value, row_cluster_soon(c), NULL, NULL, &err);
-    assert_int_equal(rc, -E_UNSURE);
-    assert_non_null(strstr(err.text, "split or merge"));
-    row_cluster_quiet(c);
-    arena_done(&arena);
-    gc_free(f.gc);
-}
-
-static void pieces__a_write_that_a_move_overtakes_names_the_move(void **state)
-{
-    row_cluster_run(6, 3, overtaken, NULL);
-    row_cluster_run(6, 3, overtaken, state);
-}
-
 static void binds(struct row_cluster *c, void *arg)
 {
     struct row_client *other = row_client_new(c->rpc, &c->hlc);
@@ -796,7 +733,6 @@ int main(void)
         cmocka_unit_test(pieces__are_asked_for_their_sums_at_once),
         cmocka_unit_test(pieces__a_read_waits_for_a_map_that_one_replica_has),
         cmocka_unit_test(pieces__a_read_decides_a_map_that_was_left_on_one_replica),
-        cmocka_unit_test(pieces__a_write_that_a_move_overtakes_names_the_move),
         cmocka_unit_test(pieces__a_new_configuration_binds_in_every_piece),
         cmocka_unit_test(pieces__rows_keep_their_ballots),
         cmocka_unit_test(pieces__rows_expire_as_rows_of_their_root),
