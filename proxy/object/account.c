@@ -93,7 +93,6 @@ static int account_decide(void *ctx, const struct row_state *now, struct arena *
         config = RECORD_UNPACK(arena, rs__account_config, pb_slice(now->value->meta));
     if (!config || !value)
         return error_set(err, -E_CORRUPT, "the account's configuration can't be read");
-    config->modified_us = edit->now_us;
     if (changes->account_acl)
         config->acl = pb_data(*changes->account_acl);
     if (changes->quoted_etags)
@@ -104,8 +103,11 @@ static int account_decide(void *ctx, const struct row_state *now, struct arena *
     }
     rc = meta_merge(config->meta, config->n_meta, changes->meta, changes->meta_count, arena, &config->meta,
                     &config->n_meta, err);
+    if (rc == 0)
+        rc = settings_differ(now, &config->base, arena);
     if (rc)
         return rc;
+    config->modified_us = edit->now_us;
     meta = record_pack(arena, &config->base);
     if (!meta.data)
         return error_set(err, -ENOMEM, "too much metadata");
@@ -124,7 +126,7 @@ int account_update(struct object_service *s, struct slice account, const struct 
 
     if (rc)
         return rc;
-    rc = row_update(s->options.rows, &held.shard, SLICE_NONE, account_decide, &edit, deadline, arena, NULL, NULL, err);
+    rc = settings_update(s, &held.shard, account_decide, &edit, deadline, arena, err);
     held_drop(&held);
     quota_forget(s, account);
     return rc;

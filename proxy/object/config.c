@@ -7,6 +7,7 @@
 #include "proxy/object/guard.h"
 #include "proxy/object/replication.h"
 #include "proxy/object/service.h"
+#include "storage/row/row_bind.h"
 
 static int documents_merge(Rs__ContainerConfig *config, const struct config_changes *changes, struct arena *arena,
                            struct error *err)
@@ -89,14 +90,40 @@ int config_apply(Rs__ContainerConfig *config, const struct config_changes *chang
     return rc;
 }
 
-static int config_change(Rs__ContainerConfig *config, const struct config_edit *edit, struct arena *arena,
-                         struct error *err)
+int settings_differ(const struct row_state *now, const ProtobufCMessage *settings, struct arena *arena)
+{
+    struct slice packed = record_pack(arena, settings);
+
+    return now->exists && packed.data && slice_equal(packed, pb_slice(now->value->meta)) ? -EALREADY : 0;
+}
+
+WAITS int settings_update(struct object_service *s, const struct shard *shard, row_decide decide, void *ctx,
+                          int64_t deadline, struct arena *arena, struct error *err)
+{
+    struct row_state now;
+    Rs__RowValue    *next;
+    int              rc = row_read(s->options.rows, shard, SLICE_NONE, ROW_META, deadline, arena, &now, err);
+
+    if (rc == 0)
+        rc = decide(ctx, &now, arena, &next, err);
+    if (rc == 0)
+        rc = row_update(s->options.rows, shard, SLICE_NONE, decide, ctx, deadline, arena, NULL, NULL, err);
+    if (rc == -EALREADY && err)
+        err->code = 0;
+    return rc == -EALREADY ? 0 : rc;
+}
+
+static int config_change(Rs__ContainerConfig *config, const struct config_edit *edit, const struct row_state *now,
+                         struct arena *arena, struct error *err)
 {
     if (config->state != RS__CONTAINER_CONFIG__STATE__LIVE)
         return error_set(err, -E_CONFLICT, "the container is being deleted");
-    if (!edit->changes || !edit->changes->data_policy)
+    int rc = config_apply(config, edit->changes, false, arena, err);
+    if (rc == 0)
+        rc = settings_differ(now, &config->base, arena);
+    if (rc == 0 && !(edit->changes && edit->changes->data_policy))
         config->modified_us = edit->now_us;
-    return config_apply(config, edit->changes, false, arena, err);
+    return rc;
 }
 
 static int config_move(Rs__ContainerConfig *config, const struct config_edit *edit, bool expected, struct error *err)
@@ -152,7 +179,7 @@ static int config_decide(void *ctx, const struct row_state *now, struct arena *a
     if (config->state == RS__CONTAINER_CONFIG__STATE__DEAD)
         return error_set(err, -ENOENT, "there is no such container");
     if (edit->kind == EDIT_CHANGE)
-        rc = config_change(config, edit, arena, err);
+        rc = config_change(config, edit, now, arena, err);
     else
         rc = config_move(config, edit, row_config_same(now, edit->expect), err);
     return rc ? rc : config_value(config, arena, ret_value, err);
@@ -161,20 +188,23 @@ static int config_decide(void *ctx, const struct row_state *now, struct arena *a
 WAITS int config_update(struct object_service *s, const uint8_t *id, const struct policy *policy,
                         struct config_edit *edit, int64_t deadline, struct ballot *ret_ballot, struct error *err)
 {
-    struct arena  arena;
-    struct held   held;
-    struct ballot ballot;
-    int           rc = held_container(s, id, policy, (struct ballot) { 0, 0 }, &held, err);
+    struct arena arena;
+    struct held  held;
+    int          rc = held_container(s, id, policy, (struct ballot) { 0, 0 }, &held, err);
 
     if (rc)
         return rc;
-    arena_init(&arena, CONTAINER_ARENA_MAX);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
     edit->now_us = service_now_us(s);
-    rc = row_update(s->options.rows, &held.shard, SLICE_NONE, config_decide, edit, deadline, &arena, NULL, &ballot, err);
+    if (edit->kind == EDIT_CHANGE) {
+        rc = settings_update(s, &held.shard, config_decide, edit, deadline, &arena, err);
+        /* Also if nothing was written: an earlier request may have made the change, and failed before it bound. */
+        rc = rc ? rc : row_bind(s->options.rows, &held.shard, deadline, err);
+    } else {
+        rc = row_update(s->options.rows, &held.shard, SLICE_NONE, config_decide, edit, deadline, &arena, NULL, ret_ballot, err);
+    }
     held_drop(&held);
     arena_done(&arena);
-    if (rc == 0 && ret_ballot)
-        *ret_ballot = ballot;
     return rc;
 }
 

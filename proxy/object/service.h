@@ -112,6 +112,13 @@ int config_apply(Rs__ContainerConfig *config, const struct config_changes *chang
                  struct arena *arena, struct error *err);
 int config_value(const Rs__ContainerConfig *config, struct arena *arena, Rs__RowValue **ret_value,
                  struct error *err);
+/* Changes the settings in the shard's configuration row. 'decide' returns -EALREADY if they are as wanted: nothing is
+ * written then, not even a promise. */
+WAITS int settings_update(struct object_service *s, const struct shard *shard, row_decide decide, void *ctx,
+                          int64_t deadline, struct arena *arena, struct error *err);
+/* -EALREADY if the row holds these settings. Call it before their time is set. */
+int settings_differ(const struct row_state *now, const ProtobufCMessage *settings, struct arena *arena);
+/* '*ret_ballot' (may be NULL) is set unless the edit is an EDIT_CHANGE. */
 WAITS int config_update(struct object_service *s, const uint8_t *id, const struct policy *policy,
                         struct config_edit *edit, int64_t deadline, struct ballot *ret_ballot, struct error *err);
 
