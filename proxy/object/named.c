@@ -3,6 +3,7 @@
  * What a name's rows share moves between them, and the new one always names it before the old one stops: the upload's
  * row, then the head, then a version's row; and a version that comes back to the head keeps its row. So looking in that
  * order misses nothing. The rows that a cut keeps come last, for the same reason. */
+#include "base/bytes.h"
 #include "proxy/object/upload.h"
 #include "storage/device/mutant.h"
 #include "storage/row/row_cut.h"
@@ -32,7 +33,7 @@ WAITS static int row_names(struct row_client *rows, const struct shard *shard, s
     return rc;
 }
 
-WAITS static int versions_name(struct row_client *rows, const struct shard *shard, uint64_t cut, struct slice object,
+WAITS static int versions_name(struct row_client *rows, const struct shard *shard, uint64_t cut, struct slice heirs,
                                struct slice blob, bool group, int64_t deadline, bool *io_named)
 {
     struct row_range range = { .limit = UPLOAD_PAGE, .uncounted = true };
@@ -41,9 +42,7 @@ WAITS static int versions_name(struct row_client *rows, const struct shard *shar
     struct arena     arena;
     int              rc = 0;
 
-    range.prefix = name_versions(&prefix, object);
-    if (cut)
-        range.prefix = row_kept_name(prefix.bytes, cut, range.prefix);
+    range.prefix = cut ? row_kept_name(prefix.bytes, cut, heirs) : heirs;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     while (rc == 0 && !*io_named && page.more) {
         arena_reset(&arena);
@@ -59,21 +58,33 @@ WAITS static int versions_name(struct row_client *rows, const struct shard *shar
     return rc;
 }
 
-WAITS static int object_names(struct row_client *rows, const struct shard *shard, struct slice object,
+/* The prefix of the versions' rows that may name a blob of this row. A version with an ID has one row for life. One that
+ * was written without versioning is keyed by its time, which can change, and the rest of its key is zero. */
+static struct slice heirs_of(struct slice name, struct row_name *ret_prefix)
+{
+    struct slice object = name;
+    uint8_t      key[VERSION_BYTES];
+
+    if (name_parse(name, &object, key, NULL, NULL) == ROW_VERSION && get_u64be(key + 8) != 0)
+        return name_version(ret_prefix, object, key);
+    return name_versions(ret_prefix, object);
+}
+
+WAITS static int object_names(struct row_client *rows, const struct shard *shard, struct slice object, struct slice heirs,
                               struct slice blob, bool group, int64_t deadline, bool *io_named)
 {
     struct row_name kept;
     int             rc = row_names(rows, shard, object, blob, group, deadline, io_named);
 
     if (rc == 0)
-        rc = versions_name(rows, shard, 0, object, blob, group, deadline, io_named);
+        rc = versions_name(rows, shard, 0, heirs, blob, group, deadline, io_named);
     uint64_t cut = 0;
     if (rc == 0 && !*io_named)
         rc = row_cut_find(rows, shard, deadline, &cut);   /* Those reads have brought it up to date. */
     if (rc || cut == 0 || !name_valid(object))
         return rc;
     rc = row_names(rows, shard, row_kept_name(kept.bytes, cut, object), blob, group, deadline, io_named);
-    return rc ? rc : versions_name(rows, shard, cut, object, blob, group, deadline, io_named);
+    return rc ? rc : versions_name(rows, shard, cut, heirs, blob, group, deadline, io_named);
 }
 
 WAITS int group_named(struct row_client *rows, const struct shard *shard, struct slice object,
@@ -89,7 +100,7 @@ WAITS int group_named(struct row_client *rows, const struct shard *shard, struct
         return 0;
     }
     if (rc == 0)
-        rc = object_names(rows, shard, object, blob, true, deadline, &named);
+        rc = object_names(rows, shard, object, name_versions(&row, object), blob, true, deadline, &named);
     if (rc == 0)
         *ret_named = named;
     return rc;
@@ -113,7 +124,9 @@ WAITS int object_rows_name(struct row_client *rows, const struct shard *shard, s
     if (kind == ROW_PART || kind == ROW_UPLOAD || kind == ROW_UNKNOWN) {
         rc = row_names(rows, shard, name, blob, false, deadline, &named);
     } else {
-        rc = object_names(rows, shard, object, blob, false, deadline, &named);
+        struct row_name heirs;
+
+        rc = object_names(rows, shard, object, heirs_of(name, &heirs), blob, false, deadline, &named);
     }
     if (rc == 0)
         *ret_named = named;
@@ -125,9 +138,9 @@ size_t object_row_heirs(struct slice name, uint8_t prefix[ROW_NAME_MAX])
     struct row_name row;
     struct slice    versions;
 
-    if (!name_valid(name))
-        return 0;   /* The configuration, or a hidden row: nothing moves on from there to rows with other names. */
-    versions = name_versions(&row, name);
+    if (!name_valid(object_row_owner(name)))
+        return 0;   /* The configuration, an upload or a part: nothing moves on from there to rows with other names. */
+    versions = heirs_of(name, &row);
     memcpy(prefix, versions.data, versions.size);
     return versions.size;
 }

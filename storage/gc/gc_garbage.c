@@ -264,7 +264,7 @@ static bool make_kept_probe(struct batch *b, const struct entry *e, bool heirs, 
 
     if (e->cut == 0 || !o->named)
         return false;
-    struct slice name = heirs ? slice_of(bytes, o->heirs(o->ctx, e->owner, bytes)) : e->owner;
+    struct slice name = heirs ? slice_of(bytes, o->heirs(o->ctx, e->item->name, bytes)) : e->owner;
     if (!row_cut_covers(name))
         return false;
     probe->prefix = heirs;
@@ -290,7 +290,7 @@ static bool make_probe(struct batch *b, const struct entry *e, enum step step, s
         probe->name = e->owner;
         return o->named && !slice_equal(e->owner, e->item->name);
     case HEIRS:
-        size = o->named ? o->heirs(o->ctx, e->owner, prefix) : 0;
+        size = o->named ? o->heirs(o->ctx, e->item->name, prefix) : 0;
         if (size)
             probe->name = arena_dup(&b->arena, slice_of(prefix, size));
         return size > 0;

@@ -4,12 +4,15 @@
 
 #include <xxhash.h>
 
+#include "base/counter.h"
 #include "base/schedule/io_queue.h"
 #include "base/record.h"
 #include "proto/bulk.pb-c.h"
 #include "storage/blob/blob_store.h"
 #include "storage/row/row_bulk.h"
 #include "storage/row/row_store_private.h"
+
+COUNTER(row_probe_rows, "Rows that probes looked at in the index.");
 
 /* On success the caller owes a row_store_leave(). */
 static int enter(struct storage_service *service, uint32_t id, struct device **ret_device)
@@ -229,6 +232,8 @@ WAITS static int probe_all(struct row_store *store, const Rs__RowProbeRequest *r
     int rc = row_heads_scan_ranges(store->device->kv, ranges, count, visit_row);
     if (rc)
         return rc;
+    for (size_t i = 0; i < request->n_probes; i++)
+        counter_add(row_probe_rows, found[i].rows);
     /* Rows may have gone to another piece or drive during the scan. */
     for (size_t i = 0; i < request->n_probes; i++)
         answers[i]->answered = answers[i]->answered && admits(store, found[i].probe->place, &state);

@@ -8,6 +8,7 @@
 #include "proxy/object/version_bulk.h"
 #include "proxy/object/version_id.h"
 #include "storage/row/row_bulk.h"
+#include "storage/row/row_store.h"
 #include "tests/lib/object_cluster.h"
 
 enum {
@@ -16,6 +17,9 @@ enum {
     FEW = 20,
     MANY = ROW_STEP_MAX + 12,
     REPLICAS = 3,
+    /* For one deletion. A listing also passes the last tombstones, which replicas do not know to be chosen yet. */
+    S3_ROWS = 60,
+    SWIFT_ROWS = 120,
     SLACK =
         30 /* Rows that do not depend on the size: the head, and statistics on their way to the account. */
 };
@@ -232,6 +236,91 @@ static void expiry__of_objects_versions_and_markers_goes_in_bulk(void **state)
     object_cluster_run(lifecycle);
 }
 
+static bool always(void *ctx)
+{
+    (void)ctx;
+    return true;
+}
+
+/* One request for each version: newest first as S3 does it, then from the middle as Swift does. */
+WAITS static void one_by_one(struct object_cluster *f)
+{
+    for (uint32_t i = 0; i < f->rows->devices; i++)
+        row_store_gate_shelves(f->rows->device[i]->rows, always, NULL);
+    for (uint32_t count = FEW; count <= 4 * FEW; count *= 4) {
+        struct container *c = object_cluster_container(f, count == FEW ? "few" : "many", VERSIONING_ENABLED);
+
+        put_versions(f, c, count);
+        struct version_page page = list(f, c);
+        for (uint32_t i = 0; i < count; i++) {
+            bool swift = i >= count / 2;
+            uint32_t at = swift ? count / 2 + (i + count / 4) % (count / 2) : i;
+            struct object_deletion deletion = {.version = replica_ref(page.items[at].meta)};
+            struct object_deleted deleted;
+            struct cost before = cost_now(f);
+
+            assert_int_equal(swift ? object_unlink(f->service, c, SLICE("o"), &deletion, f->soon, NULL)
+                                   : object_delete_version(f->service, c, SLICE("o"), &deletion, f->soon,
+                                                           &f->arena, &deleted, NULL),
+                             0);
+            struct cost cost = cost_since(f, before);
+            assert_in_range(cost.written, 1, 10);
+            assert_in_range(cost.read, 1, swift ? SWIFT_ROWS : S3_ROWS);
+        }
+        assert_int_equal(list(f, c).count, 0);
+        container_unref(c);
+    }
+}
+
+static void delete__of_one_version_does_not_read_the_others(void **state)
+{
+    (void)state;
+    object_cluster_run(one_by_one);
+}
+
+WAITS static void blobs_of_versions(struct object_cluster *f)
+{
+    struct container *c = object_cluster_container(f, "box", VERSIONING_ENABLED);
+
+    put(f, c, "o", LARGE);
+    put(f, c, "o", LARGE);
+    put_versions(f, c, 2 * FEW);
+    object_cluster_collect(f, 3);
+    struct version_page page = list(f, c);
+    const struct version_item *oldest = &page.items[page.count - 1];
+    struct version_ref version = replica_ref(oldest->meta);
+    struct object object;
+    assert_int_equal(
+        object_read_version(f->service, c, SLICE("o"), &version, ROW_META, f->soon, &f->arena, &object, NULL),
+        0);
+    struct shard shard = {.ring = f->rows->ring};
+    struct row_name row;
+    memcpy(shard.id, c->shard.id, SHARD_ID_BYTES);
+    for (int deleted = 0; deleted < 2; deleted++) {
+        struct cost before = cost_now(f);
+        bool named;
+
+        assert_int_equal(object_rows_name(f->rows->client, &shard, name_version(&row, SLICE("o"), version.id),
+                                          object.value->extents[0], f->soon, &named),
+                         0);
+        assert_int_equal(named, !deleted);
+        assert_in_range(cost_since(f, before).read, 1, FEW);
+        if (!deleted)
+            delete_all(f, c, (struct version_page){&page.items[page.count - 1], 1, false}, true);
+    }
+    int64_t probed = counter_value("row_probe_rows");
+    object_cluster_collect(f, 3);
+    assert_int_equal(object_cluster_blobs(f), 1);
+    assert_in_range(counter_value("row_probe_rows") - probed, 1, FEW);
+    container_unref(c);
+}
+
+static void collection__of_a_versions_blob_does_not_read_the_others(void **state)
+{
+    (void)state;
+    object_cluster_run(blobs_of_versions);
+}
+
 /* --- What is not the plain case. --- */
 
 static int hold(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, uint64_t *expires_s)
@@ -370,6 +459,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(delete__of_a_names_versions_writes_one_row_each),
         cmocka_unit_test(expiry__of_objects_versions_and_markers_goes_in_bulk),
+        cmocka_unit_test(delete__of_one_version_does_not_read_the_others),
+        cmocka_unit_test(collection__of_a_versions_blob_does_not_read_the_others),
         cmocka_unit_test(delete__leaves_what_object_lock_holds),
         cmocka_unit_test(delete__of_current_versions_brings_back_those_before),
         cmocka_unit_test(expiry__keeps_one_null_version),

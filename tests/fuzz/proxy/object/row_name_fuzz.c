@@ -32,7 +32,9 @@ static void check_name(struct slice row)
     case ROW_UNKNOWN:
         return;
     }
-    assert(slice_equal(again, row) && row_hidden(row) && object_row_heirs(row, prefix) == 0);
+    assert(slice_equal(again, row) && row_hidden(row));
+    struct slice heirs = slice_of(prefix, object_row_heirs(row, prefix));
+    assert((heirs.size > 0) == slice_starts(row, SLICE("\0v")) && slice_starts(row, heirs));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
