@@ -6,6 +6,7 @@ from testkit.cloud import check, counter
 
 QUIET_S = 20   # Over two of the walks in which a drive looks for shards to split or merge.
 PATIENCE_S = 3600
+PROBE_PURGES = 50   # Between two looks. The probes of health leave a few tombstones all the time.
 
 
 def total(nodes: Sequence[object], name: str) -> int:
@@ -29,7 +30,7 @@ def await_sharding(nodes: Sequence[object]) -> float:
         if begun > before:
             busy_at = time.monotonic()
         before, purged = purged, total(nodes, 'row_purged')
-        if purged > before:
+        if purged > before + PROBE_PURGES:
             purged_at = time.monotonic()
         check(time.monotonic() < began + PATIENCE_S, 'sharding does not catch up')
     return round(busy_at - began, 1)
