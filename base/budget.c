@@ -81,6 +81,21 @@ uint64_t budget_bytes(void)
     return total_bytes;
 }
 
+uint64_t budget_page_cache_for(uint64_t budget, uint64_t available_bytes, uint64_t cgroup_bytes)
+{
+    uint64_t room = available_bytes < cgroup_bytes ? available_bytes : cgroup_bytes;
+    uint64_t bytes = room > budget ? (room - budget) / 4 * 3 : 0;
+
+    return bytes > budget / 2 ? bytes : budget / 2;
+}
+
+uint64_t budget_page_cache(void)
+{
+    if (!is_set)
+        return total_bytes / 2;
+    return budget_page_cache_for(total_bytes, machine_available_bytes(""), machine_cgroup_limits("").memory_bytes);
+}
+
 uint32_t budget_cores(void)
 {
     return total_cores;

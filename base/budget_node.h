@@ -16,6 +16,10 @@ uint64_t budget_of_node(const struct budget_node *node, uint64_t reserved_bytes)
 /* What to keep from servers: the budget, and room for the system and etcd. */
 uint64_t budget_reserve_for(const struct budget_node *node, uint64_t budget);
 
+/* What may be read into the page cache in advance. That is outside the budget, and has at least half as much room. */
+uint64_t budget_page_cache_for(uint64_t budget, uint64_t available_bytes, uint64_t cgroup_bytes);
+uint64_t budget_page_cache(void); /* The same for this process, now. */
+
 /* After budget_set(), for what takes its size from then on. Any thread. */
 void budget_raise(uint64_t bytes);
 /* The reserve of this process; 0 until it is set. For the control loop. */

@@ -169,3 +169,19 @@ uint64_t machine_physical_bytes(void)
 {
     return (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
 }
+
+uint64_t machine_available_bytes(const char *root)
+{
+    static const char label[] = "MemAvailable:";
+    FILE *file = open_in(root, "proc/meminfo");
+    char line[LINE_BYTES];
+    uint64_t kib = 0;
+
+    if (!file)
+        return 0;
+    while (kib == 0 && fgets(line, sizeof line, file))
+        if (strncmp(line, label, strlen(label)) == 0)
+            kib = strtoull(line + strlen(label), NULL, 10);
+    fclose(file);
+    return kib * 1024;
+}

@@ -18,5 +18,7 @@ struct cgroup_limits machine_cgroup_limits(const char *root);
 /* Honours the affinity mask and the CPU quota. At least 1. */
 uint32_t machine_cores(void);
 uint64_t machine_physical_bytes(void);
+/* What is free or only caches files; 0: not known. */
+uint64_t machine_available_bytes(const char *root);
 
 #endif

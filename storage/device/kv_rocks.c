@@ -259,6 +259,7 @@ static rocksdb_options_t *options_new(const struct kv_options *o)
 static void rocks_free(struct rocks *r)
 {
     rocks_deleted_free(r);
+    rocks_release_warmth(r);
     rocksdb_writebatch_destroy(r->batch);
     rocksdb_writeoptions_destroy(r->write);
     rocksdb_writeoptions_destroy(r->write_now);

@@ -64,6 +64,7 @@ struct rocks {
     bool copied_values;      /* A step has read blob files since the index was opened. */
     bool value_damaged;      /* It failed on one, and the caller of kv_reclaim() does not know yet. */
     bool plain_blobs;        /* New blob files are not compressed. */
+    uint64_t warmed_bytes;
     uint64_t file_bytes;     /* Of a full blob file. */
     uint64_t deletions_kept; /* By the last compaction for their sake. */
     int64_t shrunk;          /* Since the last kv_reclaim(). */
@@ -94,6 +95,7 @@ WAITS int rocks_view(struct kv *kv, kv_viewer viewer, void *arg);
 void rocks_sample(struct samples *samples, struct slice value);
 WAITS int rocks_reclaim(struct kv *kv, bool urgent, uint64_t free_bytes);
 WAITS void rocks_warm(struct kv *kv, uint64_t bytes);
+void rocks_release_warmth(struct rocks *r);
 WAITS void rocks_stop(struct kv *kv);
 void rocks_sweep_options(
     const struct rocks *r); /* On a worker, after RocksDB has tried to save its options. */

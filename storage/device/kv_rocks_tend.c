@@ -30,6 +30,7 @@ enum {
     STEP_PART = 8,          /* Of the blob files' bytes. */
     STEP_TABLES = 4,        /* A step rewrites all tables, so it covers at least so many times their bytes. */
     WARM_STEP = 128 * 1024, /* The kernel may read no more than this for one advice. */
+    WARM_RUN = 2 * 1024 * 1024,
     SAMPLE_EVERY = 64,      /* Large values. */
     SAMPLE_BYTES = 4096,
     SAMPLES_MIN = 16,
@@ -271,6 +272,35 @@ WAITS int rocks_reclaim(struct kv *kv, bool urgent, uint64_t free_bytes)
     return rocks_work(r, reclaim_work, &job);
 }
 
+/* Of all open indexes. They share one allowance, since a large bucket may be on few of the drives. */
+static _Atomic uint64_t warmed_bytes;
+
+static bool claim_warmth(struct rocks *r, uint64_t bytes, uint64_t allowed)
+{
+    if (atomic_fetch_add(&warmed_bytes, bytes) + bytes > allowed) {
+        atomic_fetch_sub(&warmed_bytes, bytes);
+        return false;
+    }
+    r->warmed_bytes += bytes;
+    return true;
+}
+
+void rocks_release_warmth(struct rocks *r)
+{
+    atomic_fetch_sub(&warmed_bytes, r->warmed_bytes);
+}
+
+/* One request if the drive takes so much at once. Waiting for it keeps the drive's queue short for clients. */
+static bool warm_run(int fd, uint64_t from, uint64_t to)
+{
+    char byte;
+
+    posix_fadvise(fd, (off_t)from, (off_t)(to - from), POSIX_FADV_WILLNEED);
+    for (uint64_t at = from + WARM_STEP; at < to; at += WARM_STEP)
+        posix_fadvise(fd, (off_t)at, WARM_STEP, POSIX_FADV_WILLNEED);
+    return pread(fd, &byte, 1, (off_t)to - 1) == 1;
+}
+
 static void warm_file(struct rocks *r, const char *name, uint64_t bytes)
 {
     char path[2 * ENV_PATH_MAX];
@@ -279,30 +309,49 @@ static void warm_file(struct rocks *r, const char *name, uint64_t bytes)
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return; /* Compacted meanwhile. */
-    for (uint64_t at = 0; at < bytes && !atomic_load(&r->stopping); at += WARM_STEP)
-        posix_fadvise(fd, (off_t)at, WARM_STEP, POSIX_FADV_WILLNEED);
+    for (uint64_t at = 0; at < bytes && !atomic_load(&r->stopping); at += WARM_RUN)
+        if (!warm_run(fd, at, at + WARM_RUN < bytes ? at + WARM_RUN : bytes))
+            break;
     close(fd);
+}
+
+struct warm_job {
+    struct rocks *rocks;
+    uint64_t bytes;
+    const rocksdb_livefiles_t *tables;
+};
+
+static void list_tables(void *arg)
+{
+    struct warm_job *job = arg;
+
+    job->tables = rocksdb_livefiles(job->rocks->db);
 }
 
 static void warm_work(void *arg)
 {
-    struct tend_job *job = arg;
-    const rocksdb_livefiles_t *tables = rocksdb_livefiles(job->rocks->db);
+    const struct warm_job *job = arg;
+    const rocksdb_livefiles_t *tables = job->tables;
+    struct rocks *r = job->rocks;
 
-    for (int i = 0; i < rocksdb_livefiles_count(tables) && rocksdb_livefiles_size(tables, i) <= job->bytes;
-         i++) {
-        warm_file(job->rocks, rocksdb_livefiles_name(tables, i), rocksdb_livefiles_size(tables, i));
-        job->bytes -= rocksdb_livefiles_size(tables, i);
+    for (int i = 0; i < rocksdb_livefiles_count(tables) && !atomic_load(&r->stopping); i++) {
+        if (!claim_warmth(r, rocksdb_livefiles_size(tables, i), job->bytes))
+            break;
+        warm_file(r, rocksdb_livefiles_name(tables, i), rocksdb_livefiles_size(tables, i));
     }
-    rocksdb_livefiles_destroy(tables);
 }
 
 WAITS void rocks_warm(struct kv *kv, uint64_t bytes)
 {
-    struct tend_job job = {.rocks = (struct rocks *)kv, .bytes = bytes};
+    struct warm_job job = {.rocks = (struct rocks *)kv, .bytes = bytes};
 
     rocksdb_set_perf_level(rocksdb_disable); /* Else RocksDB counts each comparison of keys on this loop. */
-    rocks_work(job.rocks, warm_work, &job);
+    rocks_work(job.rocks, list_tables, &job);
+    if (!job.tables)
+        return;
+    /* It may take minutes, and needs only the files. So a repair may open the index again meanwhile. */
+    io_queue_work(kv->env, job.rocks->queue, warm_work, &job);
+    rocksdb_livefiles_destroy(job.tables);
 }
 
 static void stop_work(void *arg)

@@ -11,6 +11,7 @@
 #include <xxhash.h>
 
 #include "base/budget.h"
+#include "base/budget_node.h"
 #include "base/schedule/flow.h"
 #include "base/hex.h"
 #include "base/schedule/io_queue.h"
@@ -27,14 +28,12 @@
 enum {
     IDENTITY_BYTES_MAX = 512,
     RESTORE_WAIT_S = 600,      /* Between finding damaged values and the next step of reclaiming. */
-    INDEX_WARM_MAX = 1024 * 1024 * 1024,   /* Some seconds of a hard disk. */
     INDEX_BUFFER_PART = 512,   /* Of the drive's size. */
     INDEX_BUFFER_MIN = 1024 * 1024,
     INDEX_BUFFER_MAX = 20 * 1024 * 1024   /* The row journal forces a flush before a larger one is full. */
 };
 
 struct device_private {
-    uint64_t          warm_bytes;
     char           identity[IDENTITY_BYTES_MAX];   /* What device.id must say. */
     uint32_t       repaired_sectors;               /* Of the index, as far as they count as errors. */
     bool           closing;
@@ -292,7 +291,7 @@ WAITS static void reclaim_task(void *arg)
     int64_t        rest = 0;
 
     task_set_flow((struct flow) { .flow_class = FLOW_BACKGROUND });
-    kv_warm(device->kv, private(device)->warm_bytes);
+    kv_warm(device->kv, budget_page_cache());
     while (watched(device)) {
         int64_t until = env_now(device->env) + BLOB_TICK_MS * NS_PER_MS + rest;
 
@@ -364,14 +363,6 @@ static size_t index_buffer_bytes(const struct device *device, uint32_t drives)
     return bytes < INDEX_BUFFER_MIN ? INDEX_BUFFER_MIN : bytes > INDEX_BUFFER_MAX ? INDEX_BUFFER_MAX : bytes;
 }
 
-/* The page cache is outside the budget, and has at least as much room. */
-static uint64_t index_warm_bytes(uint32_t drives)
-{
-    uint64_t bytes = budget_bytes() / 2 / (drives ? drives : 1);
-
-    return bytes < INDEX_WARM_MAX ? bytes : INDEX_WARM_MAX;
-}
-
 /* On a full drive, the journal of virtual disks must be able to grow by two segments before a discard: see may_use_reserve() in
  * disk_log.c. 0: the default. */
 static uint64_t disk_segment_bytes(const struct device *device, const struct device_options *o)
@@ -394,7 +385,6 @@ WAITS static int open_parts(struct device *device, const struct device_options *
                                      .checked_kinds = { ROW_KEY_HEAD, ROW_KEY_GARBAGE } };
     int                    rc;
 
-    private(device)->warm_bytes = index_warm_bytes(o->drives);
     snprintf(path, sizeof path, "%s/index", device->path);
     rc = env_mkdir(device->env, path);
     if (rc == 0)

@@ -142,6 +142,17 @@ static void budget__shares_leave_a_reserve(void **state)
     }
 }
 
+static void budget__leaves_the_page_cache_what_is_available(void **state)
+{
+    (void)state;
+    assert_int_equal(machine_available_bytes(root), 0);
+    put("proc/meminfo", "MemTotal:       25165824 kB\nMemFree:  1024 kB\nMemAvailable:   23068672 kB\n");
+    assert_int_equal(machine_available_bytes(root), 22 * GIB);
+    assert_int_equal(budget_page_cache_for(6 * GIB, 22 * GIB, UINT64_MAX), 12 * GIB);
+    assert_int_equal(budget_page_cache_for(2 * GIB, 22 * GIB, 6 * GIB), 3 * GIB);
+    assert_int_equal(budget_page_cache_for(2 * GIB, 0, UINT64_MAX), GIB);
+}
+
 static void budget__windows_close_as_buffers_fill(void **state)
 {
     struct buf *bufs[512];
@@ -169,6 +180,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(cgroup1__in_a_container, make_root, remove_root),
         cmocka_unit_test(cores__follow_the_affinity),
         cmocka_unit_test(budget__defaults),
+        cmocka_unit_test_setup_teardown(budget__leaves_the_page_cache_what_is_available, make_root, remove_root),
         cmocka_unit_test(budget__windows_close_as_buffers_fill),
         cmocka_unit_test(budget__shares_leave_a_reserve),
     };

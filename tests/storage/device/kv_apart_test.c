@@ -303,6 +303,33 @@ static void either_way_task(void *arg)
     assert_compare(counter_value("kv_get_shared"), >, shared);
 }
 
+/* The index that comes first may take all of the allowance, until it is closed. */
+static void warm_task(void *arg)
+{
+    struct world *w = arg;
+    char first_path[sizeof w->path + 8];
+    struct kv *first;
+
+    fill(w, true);
+    kv_close(w->kv);
+    w->kv = NULL;
+    snprintf(first_path, sizeof first_path, "%s.first", w->path);
+    assert_int_equal(rename(w->path, first_path), 0);
+    assert_int_equal(kv_open(&kv_rocks, &w->t->env, first_path, NULL, &first, NULL), 0);
+    memset(w->version, 0, sizeof w->version);
+    fill(w, true);
+    reopen(w, true);
+
+    kv_warm(first, PLENTY);
+    uint64_t allowed = ((struct rocks *)first)->warmed_bytes;
+    assert_compare(allowed, >, 0);
+    kv_warm(w->kv, allowed);
+    assert_int_equal(((struct rocks *)w->kv)->warmed_bytes, 0);
+    kv_close(first);
+    kv_warm(w->kv, allowed);
+    assert_in_range(((struct rocks *)w->kv)->warmed_bytes, 1, allowed);
+}
+
 /* Compression ends after values that do not shrink, and comes back. */
 static void compression_task(void *arg)
 {
@@ -353,6 +380,7 @@ int main(void)
         {"apart__damaged_values_of_the_checked_kind_read_as_empty", run, NULL, NULL, checked_kind_task},
         {"apart__only_compressible_values_are_compressed", run, NULL, NULL, compression_task},
         {"apart__opens_with_or_without", run, NULL, NULL, either_way_task},
+        {"apart__indexes_share_one_allowance_for_warming", run, NULL, NULL, warm_task},
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
