@@ -93,7 +93,8 @@ uint64_t budget_page_cache(void)
 {
     if (!is_set)
         return total_bytes / 2;
-    return budget_page_cache_for(total_bytes, machine_available_bytes(""), machine_cgroup_limits("").memory_bytes);
+    return budget_page_cache_for(total_bytes, machine_available_bytes(""),
+                                 machine_cgroup_limits("").memory_bytes);
 }
 
 uint32_t budget_cores(void)

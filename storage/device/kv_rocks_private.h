@@ -61,9 +61,9 @@ struct rocks {
     struct samples samples;
     struct deleted_keys deleted;
     struct skipped skipped;
-    bool copied_values;      /* A step has read blob files since the index was opened. */
-    bool value_damaged;      /* It failed on one, and the caller of kv_reclaim() does not know yet. */
-    bool plain_blobs;        /* New blob files are not compressed. */
+    bool copied_values; /* A step has read blob files since the index was opened. */
+    bool value_damaged; /* It failed on one, and the caller of kv_reclaim() does not know yet. */
+    bool plain_blobs;   /* New blob files are not compressed. */
     uint64_t warmed_bytes;
     uint64_t file_bytes;     /* Of a full blob file. */
     uint64_t deletions_kept; /* By the last compaction for their sake. */

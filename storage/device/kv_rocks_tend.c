@@ -31,7 +31,7 @@ enum {
     STEP_TABLES = 4,        /* A step rewrites all tables, so it covers at least so many times their bytes. */
     WARM_STEP = 128 * 1024, /* The kernel may read no more than this for one advice. */
     WARM_RUN = 2 * 1024 * 1024,
-    SAMPLE_EVERY = 64,      /* Large values. */
+    SAMPLE_EVERY = 64, /* Large values. */
     SAMPLE_BYTES = 4096,
     SAMPLES_MIN = 16,
     SAMPLES_MAX = 1024,

@@ -358,17 +358,23 @@ static int write_row_times(struct row_batch *batch, const struct batch_row *row,
     return write_times(batch->store->kv_batch, row, put ? &row->head : &row->before, put);
 }
 
+static int delete_old_head(struct kv_batch *kv, const struct batch_row *row)
+{
+    struct row_key key;
+
+    if (!row->stored || (!row->dropped && row->shelf == row->shelf_before))
+        return 0;
+    return kv_batch_delete(kv, row_key_on(&key, row->shelf_before, row->key));
+}
+
 static int write_row_head(struct row_batch *batch, const struct batch_row *row)
 {
     struct kv_batch *kv = batch->store->kv_batch;
     struct row_key   key;
     uint8_t         *bytes;
-    int              rc = 0;
 
-    if (row->stored && (row->dropped || row->shelf != row->shelf_before))
-        rc = kv_batch_delete(kv, row_key_on(&key, row->shelf_before, row->key));
-    if (rc || row->dropped)
-        return rc;
+    if (row->dropped)
+        return 0;
     bytes = arena_alloc(&batch->arena, row_head_size(&row->head));
     if (!bytes)
         return -ENOMEM;
@@ -427,10 +433,10 @@ static int write_epochs(const struct row_batch *batch, struct kv_batch *kv)
     return rc;
 }
 
-/* A new tombstone is seldom read before it is purged. */
+/* A new tombstone is seldom read before it is purged, except to be shelved. */
 static enum row_keep keep_of(const struct row_store *store, const struct batch_row *row)
 {
-    if (!store->running || (row->data_set && is_tombstone(&row->head)))
+    if (!store->running || (row->data_set && is_tombstone(&row->head) && !store->shelving))
         return ROW_KEEP_NOTHING;
     return row->keep ? ROW_KEEP_DATA : ROW_KEEP_HEAD;
 }
@@ -486,6 +492,8 @@ WAITS int row_batch_write(struct row_batch *batch, uint64_t lsn)
         rc = write_row_times(batch, row, false);
     for (struct batch_row *row = batch->dirty; row && rc == 0; row = row->next_dirty)
         rc = write_row_times(batch, row, true);
+    for (struct batch_row *row = batch->dirty; row && rc == 0; row = row->next_dirty)
+        rc = delete_old_head(kv, row);
     for (struct batch_row *row = batch->dirty; row && rc == 0; row = row->next_dirty)
         rc = write_row_head(batch, row);
     for (struct batch_shard *shard = batch->shards; shard && rc == 0; shard = shard->next)

@@ -180,7 +180,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(cgroup1__in_a_container, make_root, remove_root),
         cmocka_unit_test(cores__follow_the_affinity),
         cmocka_unit_test(budget__defaults),
-        cmocka_unit_test_setup_teardown(budget__leaves_the_page_cache_what_is_available, make_root, remove_root),
+        cmocka_unit_test_setup_teardown(budget__leaves_the_page_cache_what_is_available, make_root,
+                                        remove_root),
         cmocka_unit_test(budget__windows_close_as_buffers_fill),
         cmocka_unit_test(budget__shares_leave_a_reserve),
     };
