@@ -62,7 +62,7 @@ c_code {
 			if (now.prec[i] & ~done) continue;
 			int c = cur, fin = now.st[i] == 2;
 			switch (kd[i]) {
-			case W: c = i + 1; break;
+			case W: if (!fin || now.res[i] != FAIL) c = i + 1; break;
 			case DEL: c = 0; break;
 			case R: if (!fin || now.res[i] != cur) continue; break;
 			case CAS:

@@ -4,6 +4,7 @@
  *   C  + tombstones, floor, purge          (-DPURGE)
  *   D  + one reconfiguration ABC -> ABD    (-DRECONF)
  *   E  + a writer learns its own outcome   (-DLEARN)
+ *      with -DWITHDRAW, the settings change under write 0: it is withdrawn, and answers FAIL if it is lost
  *   F  + ballots from FUT on are ahead of the replicas' clocks (-DFUT=n)
  * Operations, sizes and mutants come by -D; see configs.
  * A request in flight is a bit: held by its operation while that runs, by the
@@ -199,7 +200,11 @@ inline newb() {
 #define ASIDE(r) (acc[r] >= FUT && MAJ(PRESENT, e))
 #else
 #define SUSPECT(m,hold,e) false
+#ifdef WITHDRAW
+#define ASIDE(r) (i == 0 && d != 0 && acc[r] == d && (acc[0] == d) + (acc[1] == d) + (acc[2] == d) == 1)
+#else
 #define ASIDE(r) false
+#endif
 #endif
 #define ACC1(r,wb) :: atomic { pend & (1<<r) -> pend = pend & ~(1<<r); dacc(r, b, e, wb); if :: rep -> yes = yes | (1<<r) :: else -> no = no | (1<<r) fi; rep = 0 }
 #define PRE1(r) :: atomic { pend & (1<<r) -> pend = pend & ~(1<<r); dprep(r, b, e); \
@@ -275,6 +280,9 @@ LW:	atomic { newb(); val[b] = (k == DEL -> 0 : i+1); pend = ALL(e); yes = 0; no 
 #ifdef LEARN
 	:: atomic { no != 0 && yes != 0 -> LV(gacc,b,e,pend); d = b; lo = b; goto LP }
 #endif
+#ifdef WITHDRAW
+	:: atomic { i == 0 && no == 0 && yes != 0 -> LV(gacc,b,e,pend); d = b; lo = b; goto LP }
+#endif
 #ifdef RECONF
 	/* same ballot again under a newer epoch; only its answers count; no other ballot afterwards */
 	:: atomic { no != 0 && e < pub -> t = TRIES; LV(gacc,b,e,pend); e = pub; pend = ALL(e); yes = 0; no = 0 }
@@ -324,6 +332,9 @@ LP:	atomic { newb(); m = 0; got = 0; hold = 0; yes = 0; no = 0; pend = ALL(e) };
 		:: else -> if :: MAJ(hold,e) && !yes -> d = 0 :: else fi      /* yes: a promise was set aside */
 #endif
 		fi;
+#ifdef WITHDRAW
+		if :: i == 0 && d == 0 -> answer(FAIL); goto END :: else fi;
+#endif
 		par[b] = m;
 #endif
 		if
