@@ -3,15 +3,32 @@
 import concurrent.futures
 import contextlib
 import json
+import re
 import socket
 import threading
+from pathlib import Path
 
-from testkit.cloud import PASSWORD, Nodes, Report, check, counter, md5, payload, until
-from testkit.keystone import Session, keystone
+from testkit.cloud import Report, check, counter, md5, payload, until
+from testkit.lab import Lab
 from testkit.s3_client import client, kms_client, new_bucket
 
 WRITERS, CHANGES = 16, 20
 report = Report()
+
+
+class Cluster:
+    """Three proxies, since the requests of a single one reach all replicas in the same order."""
+
+    def __init__(self, lab):
+        self.lab, self.machines = lab, [lab.machine(name, 0, 0) for name in 'abc']
+        lab.form(self.machines, '--etcd', 'none', roles='storage proxy')
+        env = dict(re.findall(r"export (\w+)='?([^'\n]*)", Path(self.machines[0].data, 's3.env').read_text()))
+        self.keys = {'access': env['AWS_ACCESS_KEY_ID'], 'secret': env['AWS_SECRET_ACCESS_KEY']}
+        self.s3 = [client(machine, *self.keys.values(), retries={'total_max_attempts': 1}, signature_version='s3v4')
+                   for machine in self.machines]
+
+    def swift(self, proxy=0):
+        return self.lab.client(self.machines[proxy % 3])
 
 
 def beside(work, change):
@@ -36,7 +53,7 @@ def beside(work, change):
 
 
 def swift_writes(cloud, bucket):
-    swifts = [cloud.client() for _ in range(WRITERS)]
+    swifts = [cloud.swift(writer) for writer in range(WRITERS)]
 
     def work(writer, number):
         """Half of the writers share one key. Every other body is too large for a row."""
@@ -61,7 +78,7 @@ def encrypt(s3, bucket, **default):
 
 
 def test_container_puts(cloud, s3):
-    bucket, swift = new_bucket(s3), cloud.client()
+    bucket, swift = new_bucket(s3), cloud.swift()
     beside(swift_writes(cloud, bucket), lambda _: check(swift.call('PUT', '/' + bucket)[0] == 202))
 
 
@@ -74,21 +91,22 @@ def test_versioning_and_uploads(cloud, s3):
     bucket = new_bucket(s3)
 
     def work(writer, number):
+        mine = cloud.s3[writer % 3]
         where, body = {'Bucket': bucket, 'Key': str(writer // 2)}, payload(number, 20000)
         if writer % 4 == 0:
-            where['UploadId'] = s3.create_multipart_upload(**where)['UploadId']
-            etag = s3.upload_part(PartNumber=1, Body=body, **where)['ETag']
-            s3.complete_multipart_upload(MultipartUpload={'Parts': [{'PartNumber': 1, 'ETag': etag}]}, **where)
+            where['UploadId'] = mine.create_multipart_upload(**where)['UploadId']
+            etag = mine.upload_part(PartNumber=1, Body=body, **where)['ETag']
+            mine.complete_multipart_upload(MultipartUpload={'Parts': [{'PartNumber': 1, 'ETag': etag}]}, **where)
         else:
-            version = s3.put_object(Body=body, **where).get('VersionId')
-            s3.delete_object(**where, **({'VersionId': version} if version else {}))
+            version = mine.put_object(Body=body, **where).get('VersionId')
+            mine.delete_object(**where, **({'VersionId': version} if version else {}))
 
     beside(work, lambda number: s3.put_bucket_versioning(
         Bucket=bucket, VersioningConfiguration={'Status': 'Suspended' if number % 2 else 'Enabled'}))
 
 
 def test_encryption_during_an_upload(cloud, s3):
-    bucket, swift, kms = new_bucket(s3), cloud.client(), kms_client(cloud, s3.keys)
+    bucket, swift, kms = new_bucket(s3), cloud.swift(), kms_client(cloud.machines[0], cloud.keys)
     defaults = [{'SSEAlgorithm': 'AES256'}] + [
         {'SSEAlgorithm': 'aws:kms', 'KMSMasterKeyID': kms.create_key()['KeyMetadata']['Arn']} for _ in range(2)]
     for default in defaults:
@@ -116,7 +134,7 @@ def test_encryption_during_an_upload(cloud, s3):
 
 
 def test_no_change_writes_nothing(cloud, s3):
-    bucket, swift = new_bucket(s3), cloud.client()
+    bucket, swift = new_bucket(s3), cloud.swift()
     policy = json.dumps({'Version': '2012-10-17', 'Statement': [
         {'Effect': 'Deny', 'Principal': '*', 'Action': 's3:GetObject', 'Resource': f'arn:aws:s3:::{bucket}/x'}]})
 
@@ -133,9 +151,9 @@ def test_no_change_writes_nothing(cloud, s3):
         return [swift.call('HEAD', path)[1]['x-put-timestamp'] for path in ('', '/' + bucket)]
 
     def repeats_without_writing():
-        before = counter(cloud, 'row_updates')
+        before = counter(cloud.machines[0], 'row_updates')
         check(set_all('1') == times)
-        return counter(cloud, 'row_updates') == before
+        return counter(cloud.machines[0], 'row_updates') == before
 
     times = set_all('1')
     until('background work leaves a quiet moment', repeats_without_writing, 20)
@@ -146,14 +164,9 @@ TESTS = [test_no_change_writes_nothing, test_container_puts, test_tagging, test_
          test_encryption_during_an_upload]
 
 if __name__ == '__main__':
-    with Nodes() as cloud:  # In one process, all replicas see requests in the same order.
-        me = Session(cloud, 'admin', PASSWORD)
-        keys = keystone(cloud, 'POST', f'/users/{me.user}/credentials/OS-EC2', {'tenant_id': me.project},
-                        me.token)[0]['credential']
-        s3 = client(cloud, keys['access'], keys['secret'], retries={'total_max_attempts': 1},
-                    max_pool_connections=WRITERS + 1, signature_version='s3v4')
-        s3.keys = keys
+    with Lab() as lab:
+        cloud = Cluster(lab)
         for test in TESTS:
             with report.test('settings_beside_writes.' + test.__name__[5:]):
-                test(cloud, s3)
+                test(cloud, cloud.s3[0])
     report.exit()
