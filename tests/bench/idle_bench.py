@@ -18,6 +18,7 @@ from testkit import idle_cloud
 from testkit.cloud import PROGRAM, check, counter
 from testkit.fake_s3 import KEYS, FakeS3
 from testkit.full_hosts import enclose, form
+from testkit.guest_net import enter
 from testkit.network_lab import Switch
 from testkit.receivers import webhook_server
 from testkit.targets import add_target
@@ -44,7 +45,9 @@ def costs(hosts):
             cpu[name] += seconds
             nodes['cpu'] += seconds if int(process.name) in pids else 0
             written[name] += int(re.search(r'^write_bytes: (\d+)', (process / 'io').read_text(), re.M)[1])
-    nodes['calls'] = sum(counter(host, 'rpc_calls_remote', host.ip) for host in hosts)
+    for host in reversed(hosts):   # The metrics are on each host's loopback, and the benchmark stays on the first.
+        enter('/run/netns/' + host.space)
+        nodes['calls'] += counter(host, 'rpc_calls_remote')
     return cpu, written, nodes
 
 
