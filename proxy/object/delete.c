@@ -12,6 +12,7 @@ struct deleting {
     Rs__ObjectMeta               *meta;       /* Of what was deleted or made; in 'arena'. */
     bool                          marker;
     bool                          hidden;     /* The marker to be made is (version_id.h). */
+    bool                          noncurrent; /* The version stays if it is the head. */
     const struct ballot          *only;       /* Expiry: of this head. */
     struct replication_change     change;
 };
@@ -186,7 +187,7 @@ WAITS static int delete_version(struct deleting *d, struct error *err)
     if (rc)
         return rc;
     if (head.meta && version_is(head.meta, &d->deletion->version))
-        return delete_head(d, &head, err);
+        return d->noncurrent ? error_set(err, -E_CONDITION, "the version is current again") : delete_head(d, &head, err);
     if (d->w.container->config->versioning == VERSIONING_OFF)
         return error_set(err, -ENOENT, "there is no such version");
     return delete_archived(d, &head, err);
@@ -235,6 +236,12 @@ int object_delete_version(struct object_service *s, struct container *c, struct 
                           struct object_deleted *ret_deleted, struct error *err)
 {
     return delete_as((struct deleting) { .deletion = deletion, .arena = arena }, s, c, name, deadline, ret_deleted, err);
+}
+
+int object_delete_noncurrent(struct object_service *s, struct container *c, struct slice name, const struct object_deletion *deletion,
+                             int64_t deadline, struct arena *arena, struct object_deleted *ret_deleted, struct error *err)
+{
+    return delete_as((struct deleting) { .deletion = deletion, .arena = arena, .noncurrent = true }, s, c, name, deadline, ret_deleted, err);
 }
 
 int object_hide(struct object_service *s, struct container *c, struct slice name, struct ballot head,

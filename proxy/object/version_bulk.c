@@ -7,6 +7,7 @@
 #include "base/task_each.h"
 #include "proxy/object/event.h"
 #include "proxy/object/version.h"
+#include "proxy/object/version_id.h"
 #include "storage/row/row_bulk.h"
 
 /* Versions that do not fit go one by one. */
@@ -360,6 +361,12 @@ WAITS static void delete_noncurrent(struct deleter *d, struct group *g)
 
 /* --- Current versions. --- */
 
+/* What a lifecycle rule has judged, or NULL. The rule's verdict holds for nothing else. */
+static const struct version_item *due_version(const struct deleter *d, const struct version_deletion *item)
+{
+    return d->all->by_lifecycle ? item->listed : NULL;
+}
+
 WAITS static void mark_dying(const struct deleter *d, struct group *g)
 {
     for (struct member *m = next_in(g, NULL); m; m = next_in(g, m)) {
@@ -434,7 +441,10 @@ WAITS static void delete_current(struct deleter *d, struct group *g)
     read_heads(g, ROW_FULL);
     const struct member *last = NULL;
     for (struct member *m = next_in(g, NULL); m; m = next_in(g, m)) {
+        const struct version_item *due = due_version(d, item_of(d, m));
+
         m->out = !m->head.meta || !version_is(m->head.meta, &item_of(d, m)->version) ||
+                 (due && !due->current) || (due && m->head.meta->modified_us != due->meta->modified_us) ||
                  (last && slice_equal(last->name, m->name));
         if (m->out)
             continue;
@@ -461,13 +471,16 @@ WAITS static void delete_current(struct deleter *d, struct group *g)
 
 /* --- One by one. --- */
 
-/* Another null version may have come since the write that is in doubt. That one must stay. */
+/* Another null version may have come since the listing, or since the write that is in doubt. That one must stay.
+ * So must a version that a lifecycle rule found noncurrent, if a client has made it current again. */
 WAITS static void delete_singly(struct deleter *d, struct version_deletion *item)
 {
-    struct object_condition same = {.older_than_us = item->doubt_us + 1};
+    const struct version_item *due = due_version(d, item);
+    uint64_t known_us = due ? due->meta->modified_us : item->doubt_us;
+    bool noncurrent = due && !due->current;
+    struct object_condition same = {.older_than_us = known_us + 1};
     struct object_deletion deletion = {.version = item->version,
-                                       .condition =
-                                           item->doubt_us && item->version.null_version ? &same : NULL,
+                                       .condition = known_us && item->version.null_version ? &same : NULL,
                                        .bypass_governance = item->bypass_governance,
                                        .by_lifecycle = d->all->by_lifecycle};
     struct object_deleted deleted = {0};
@@ -475,8 +488,8 @@ WAITS static void delete_singly(struct deleter *d, struct version_deletion *item
     struct arena arena;
 
     arena_init(&arena, GROUP_ARENA_BYTES);
-    int rc = object_delete_version(d->service, d->container, item->name, &deletion, step_end(d), &arena,
-                                   &deleted, &err);
+    int rc = (noncurrent ? object_delete_noncurrent : object_delete_version)(
+        d->service, d->container, item->name, &deletion, step_end(d), &arena, &deleted, &err);
     arena_done(&arena);
     if (rc == -E_STALE || rc == -ECANCELED) {
         d->rc = d->rc == -ECANCELED ? d->rc : rc;
@@ -486,6 +499,8 @@ WAITS static void delete_singly(struct deleter *d, struct version_deletion *item
         item->marker = deleted.marker;
     if (rc == -ENOENT && item->doubt_us)
         rc = 0;
+    if (rc == -E_CONDITION && !item->doubt_us)
+        rc = -ENOENT; /* What was listed is gone. */
     if (rc == -E_CONDITION)
         rc = error_set(&err, -E_UNSURE, "the null version changed while it was being deleted");
     if (rc && rc != -ENOENT && rc != -EPERM && d->err)

@@ -32,5 +32,10 @@ WAITS int container_drop_hidden_markers(struct object_service *service, struct c
 WAITS int object_hide(struct object_service *service, struct container *container, struct slice name,
                       struct ballot head, const struct object_condition *condition, int64_t deadline,
                       struct arena *arena, struct error *err);
+/* As object_delete_version(), but -E_CONDITION if the version is the current one. */
+WAITS int object_delete_noncurrent(struct object_service *service, struct container *container,
+                                   struct slice name, const struct object_deletion *deletion,
+                                   int64_t deadline, struct arena *arena, struct object_deleted *ret_deleted,
+                                   struct error *err);
 
 #endif

@@ -423,6 +423,46 @@ WAITS static void null_versions(struct object_cluster *f)
     container_unref(c);
 }
 
+/* As a lifecycle rule does, some time after its listing. */
+WAITS static void expect_spared(struct object_cluster *f, struct container *c,
+                                const struct version_item *listed)
+{
+    struct version_deletion item = {listed->name, replica_ref(listed->meta), .listed = listed},
+                            *items = &item;
+    struct version_deletions all = {
+        .items = &items, .count = 1, .by_lifecycle = true, .width = 1, .step_ms = 20000};
+
+    assert_int_equal(object_delete_versions(f->service, c, &all, NULL), 0);
+    assert_int_equal(item.rc, -ENOENT);
+}
+
+WAITS static void changed_since_listing(struct object_cluster *f)
+{
+    struct container *c = object_cluster_container(f, "box", VERSIONING_ENABLED);
+
+    put(f, c, "o", SMALL);
+    put(f, c, "o", SMALL + 1);
+    struct version_page page = list(f, c);
+    delete_all(f, c, only(f, page, true), false); /* The user rolls back. */
+    expect_spared(f, c, &page.items[1]);
+    assert_int_equal(object_cluster_check(f, c, "o", NULL, SMALL, SMALL), 0);
+    delete_all(f, c, list(f, c), false);
+
+    c = switch_to(f, c, VERSIONING_SUSPENDED);
+    assert_int_equal(object_delete(f->service, c, SLICE("o"), f->soon, NULL), 0);
+    page = list(f, c);
+    put(f, c, "o", SMALL + 2); /* In place of the null marker. */
+    expect_spared(f, c, &page.items[0]);
+    assert_int_equal(object_cluster_check(f, c, "o", NULL, SMALL + 2, SMALL + 2), 0);
+    container_unref(c);
+}
+
+static void expiry__spares_a_version_that_has_changed_since_its_listing(void **state)
+{
+    (void)state;
+    object_cluster_run(changed_since_listing);
+}
+
 static void expiry__keeps_one_null_version(void **state)
 {
     (void)state;
@@ -463,6 +503,7 @@ int main(void)
         cmocka_unit_test(collection__of_a_versions_blob_does_not_read_the_others),
         cmocka_unit_test(delete__leaves_what_object_lock_holds),
         cmocka_unit_test(delete__of_current_versions_brings_back_those_before),
+        cmocka_unit_test(expiry__spares_a_version_that_has_changed_since_its_listing),
         cmocka_unit_test(expiry__keeps_one_null_version),
         cmocka_unit_test(delete__leaves_a_cut_whole),
     };
