@@ -402,6 +402,20 @@ WAITS void rows_settings_step(struct run *run, struct life *life, uint32_t clien
         step_on_key(run, life, client, client % run->scenario->keys);
 }
 
+WAITS void rows_tide_step(struct run *run, struct life *life, uint32_t client)
+{
+    enum { TIDE_S = 8 };
+    uint32_t key = (uint32_t)rng_below(run_rng(run), run->scenario->keys);
+    bool     rises = run->cluster.sim.now / (TIDE_S * NS_PER_S) % 2 == 0;
+
+    if (rng_chance(run_rng(run), 1, 4))
+        rows_step(run, life, client);
+    else if (rng_chance(run_rng(run), 1, 4))
+        do_list(run, life, client);
+    else
+        do_write(run, life, client, key, rises ? history_value(&run->history) : 0);
+}
+
 WAITS void rows_burst_step(struct run *run, struct life *life, uint32_t client)
 {
     run_await_burst(run);

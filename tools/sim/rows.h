@@ -8,6 +8,8 @@ void rows_shard(struct run *run, struct shard *ret_shard);
 WAITS void rows_step(struct run *run, struct life *life, uint32_t client);
 /* Jepsen's grow-only set: each key is written once, and all are listed now and then. So no later write hides one that was lost, and few reads
  * repair it. Wants as many keys as steps. */
+/* Mostly writes for some seconds, then mostly deletes, so that a shard splits and merges. */
+WAITS void rows_tide_step(struct run *run, struct life *life, uint32_t client);
 WAITS void rows_burst_step(struct run *run, struct life *life, uint32_t client);
 WAITS void rows_set_step(struct run *run, struct life *life, uint32_t client);
 /* Writes a configuration for their shard, without which it is never divided. */

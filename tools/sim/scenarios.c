@@ -224,6 +224,16 @@ const struct scenario scenarios[] = {
         .calm = 2, .keys = 7, .clients = 2, .steps = 400, .think_ms = 600, .step = rows_step, .prepare = rows_prepare, .verify = rows_verify,
     },
     {
+        .name = "rows-tides", .summary = "a shard fills and empties, and splits and merges while it is written; kills, power cuts, partitions",
+        .options = { ROW_NODES(6, 3), .piece_rows = 8 }, .faults = FAULT_KILL | FAULT_POWER | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
+        .calm = 4, .keys = 20, .clients = 1, .steps = 800, .think_ms = 400, .step = rows_tide_step, .prepare = rows_prepare, .verify = rows_verify,
+    },
+    {
+        .name = "rows-queue-pieces", .summary = "the queue in a shard that splits while a replica is down: a page reads few rows",
+        .options = { ROW_NODES(3, 3), .piece_rows = 30 }, .faults = FAULT_KILL, .script = rows_queue_script, .keys = 1, .clients = 1, .steps = 250,
+        .step = rows_queue_step, .prepare = rows_prepare, .verify = rows_queue_verify, .free_workload = rows_queue_free,
+    },
+    {
         .name = "rows-settings", .summary = "two registers of a shard whose settings change, without faults: no outcome stays unknown",
         .options = ROWS, .keys = 2, .clients = 2, .steps = 120, .step = rows_settings_step, .prepare = rows_settings_prepare, .verify = rows_verify,
     },
