@@ -474,8 +474,8 @@ void put_describe_bytes(const struct object_put *put, Rs__RowValue *value, Rs__O
     }
 }
 
-int object_put_commit(struct object_put *put, struct container *c, Rs__ObjectMeta *meta, uint64_t expires_s,
-                      const struct object_condition *condition, int64_t deadline, struct error *err)
+WAITS static int commit_once(struct object_put *put, struct container *c, Rs__ObjectMeta *meta, uint64_t expires_s,
+                             const struct object_condition *condition, int64_t deadline, struct error *err)
 {
     Rs__RowValue value = RS__ROW_VALUE__INIT;
     int          rc;
@@ -524,6 +524,29 @@ int object_put_commit(struct object_put *put, struct container *c, Rs__ObjectMet
         stats_dirty(put->service, c);
     }
     return put_renew_stranded(put, event_end(event, rc, meta, value.size, err), err);
+}
+
+/* The next try is under other settings, and may store the bytes anew. So it inherits neither the default lock nor a shared source's parts. */
+int object_put_commit(struct object_put *put, struct container *c, Rs__ObjectMeta *meta, uint64_t expires_s,
+                      const struct object_condition *condition, int64_t deadline, struct error *err)
+{
+    const Rs__ObjectMeta given = *meta;
+    int                  rc = commit_once(put, c, meta, expires_s, condition, deadline, err);
+
+    if (rc != -E_STALE)
+        return rc;
+    meta->lock_mode = given.lock_mode;
+    meta->retain_until_us = given.retain_until_us;
+    meta->upload = given.upload;
+    meta->parts_size = given.parts_size;
+    meta->part_count = given.part_count;
+    meta->manifest_etag = given.manifest_etag;
+    if (meta->checksum_composite) {
+        meta->checksum_kind = given.checksum_kind;
+        meta->checksum = given.checksum;
+        meta->checksum_composite = given.checksum_composite;
+    }
+    return rc;
 }
 
 struct object_put *object_put_free(struct object_put *put)

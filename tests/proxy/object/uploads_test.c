@@ -181,6 +181,44 @@ static void complete__makes_one_object_of_the_parts(void **state)
     object_cluster_run(whole);
 }
 
+static void set_lock_days(struct object_cluster *f, struct container *c, uint32_t days)
+{
+    struct lock_config lock = { .mode = LOCK_GOVERNANCE, .days = days };
+
+    assert_int_equal(container_update(f->service, c, &(struct config_changes) { .lock = &lock }, f->soon, NULL), 0);
+}
+
+static void copied_under_old_settings(struct object_cluster *f)
+{
+    struct container  *c = object_cluster_container(f, "box", VERSIONING_ENABLED);
+    Rs__ObjectMeta     meta = RS__OBJECT_META__INIT;
+    struct object_put *put;
+    struct object      source;
+    struct upload      u;
+
+    begin(f, c, "o", CHECKSUM_CRC32C, false, &u);
+    body(&u, 5);
+    assert_int_equal(complete(&u), 0);
+    set_lock_days(f, c, 1);
+    container_unref(c);
+    c = object_cluster_open(f, "box");
+    assert_int_equal(object_read(f->service, c, SLICE("o"), ROW_FULL, f->soon, &f->arena, &source, NULL), 0);
+    assert_int_equal(object_put_new(f->service, c, SLICE("copy"), source.size, f->soon, &f->arena, &put, NULL), 0);
+    assert_true(object_put_share(put, c, SLICE("o"), &source));
+    set_lock_days(f, c, 700);
+    assert_int_equal(object_put_commit(put, c, &meta, 0, NULL, f->soon, NULL), -E_STALE);
+    assert_int_equal(meta.lock_mode, LOCK_NONE);
+    assert_true(meta.upload.len == 0 && meta.part_count == 0 && !meta.checksum_composite);
+    object_put_free(put);
+    container_unref(c);
+}
+
+static void copy__leaves_no_lock_or_parts_to_its_next_try(void **state)
+{
+    (void)state;
+    object_cluster_run(copied_under_old_settings);
+}
+
 static void unused(struct object_cluster *f)
 {
     struct container *c = object_cluster_container(f, "box", VERSIONING_OFF);
@@ -609,6 +647,7 @@ int main(void)
         cmocka_unit_test(complete__that_died_is_finished_by_the_next),
         cmocka_unit_test(complete__that_died_among_versions_is_finished_or_judged_anew),
         cmocka_unit_test(complete__decided_before_versions_were_kept_keeps_what_it_replaces),
+        cmocka_unit_test(copy__leaves_no_lock_or_parts_to_its_next_try),
         cmocka_unit_test(bucket__name_belongs_to_one_account),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
