@@ -434,6 +434,7 @@ WAITS static int divide(struct gc *gc, const struct piece *p)
         sharding_job_begin(&job);
         rc = row_pieces_move(gc->o.rows, &p->root, p->config, &plan.move, TASK_FOREVER);
         job.pause_s = pause_after(gc, p, rc, plan_ns);
+        p->d->sharding |= rc == 0 || (plan.move.fresh && (rc == -EAGAIN || rc == -E_STALE));
         sharding_job_end(&job, rc);
     } else if (rc != -ENOENT) {
         note_obstacle(gc, p, rc);
@@ -536,6 +537,7 @@ WAITS static int tend_piece(struct gc *gc, struct piece *p)
         gc_cut_tend(gc, p->d->device, &p->root, p->division, p->slot);
     if (pieces_moving(map))
         end_stale_move(gc, p);
+    p->d->sharding |= pieces_moving(map);
     /* The count of a move's source, or of a piece that has left the map, is about to fall. */
     if ((rc || pieces_moving(map)) && !exports && p->at < map->n_pieces)
         note_obstacle(gc, p, rc ? rc : -E_STALE);
@@ -567,6 +569,9 @@ WAITS void gc_pieces(struct gc *gc, struct gc_device *d)
 {
     if (!gc->o.piece_limits || !d->device->rows || !row_store_enter(d->device->rows))
         return;
+    d->sharding &= d->focus.begun;
     gc_walk_active(gc, d, gc->o.repair_ms * NS_PER_MS / 4, look);
+    if (d->sharding)
+        d->focus.at = 0;
     row_store_leave(d->device->rows);
 }

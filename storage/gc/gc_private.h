@@ -108,6 +108,7 @@ struct gc_device {
     uint32_t       stray_turn;                  /* Walks so far: which replica asks. */
     struct gc_focus focus;
     struct gc_pause pause[GC_PAUSES];
+    bool           sharding;                    /* This pass has met a move, or a split that awaits its turn: the next pass follows at once. */
 };
 
 /* What a node said of its blobs' writers. An answer counts once it is as old as the settle time. */
