@@ -160,7 +160,9 @@ WAITS static int admit_once(struct row_client *client, const struct shard *root,
 
     if (row_read(client, root, SLICE_NONE, ROW_META, deadline, arena, &config, NULL) || !config.exists)
         return -E_UNSURE;
-    if (!admitted && root->config.time < config.value->missed_before)
+    /* A node of release 0.5 changes settings without the mark. */
+    bool marked = !client->is_upgraded || client->is_upgraded(client->upgraded_ctx);
+    if (!admitted && (!marked || root->config.time < config.value->missed_before))
         return -E_UNSURE;
     return config.value->size && !deletes ? -EAGAIN : 0;
 }

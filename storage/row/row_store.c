@@ -510,6 +510,15 @@ static int check_epoch(const struct commit *c, const struct row_op *op)
     return row_epoch_check(c->adopt[op->replicas] ? c->adopt[op->replicas] : store->view[op->replicas], op->shard, op->epoch);
 }
 
+/* The refusal of a duplicate names its ballot. It could overtake the answer to the first copy, and the writer would take the write for lost. */
+WAITS static bool repeats_accept(struct commit *c, const struct row_op *op, struct batch_shard *shard)
+{
+    struct batch_row *row;
+
+    return op->kind == ROW_OP_ACCEPT && !op->repair && row_batch_row(&c->batch, shard, op->name, &row) == 0 &&
+           ballot_compare(row->head.accepted, op->ballot) == 0 && row_digest_equal(row->head.digest, op->digest);
+}
+
 WAITS static int judge(struct commit *c, struct row_op *op)
 {
     struct row_store   *store = c->batch.store;
@@ -562,6 +571,8 @@ WAITS static int judge(struct commit *c, struct row_op *op)
     if (op->kind == ROW_OP_FORGET_SHARD)   /* A row that came meanwhile would stay behind, and not be counted any more. */
         return shard->state.record.hash && !op->repair ? -EAGAIN : judge_forget(c, op, shard, NULL);
     rc = shard_check_config(&shard->state, op->config, !op->unplaced || op->name.size == 0);
+    if (rc == -E_STALE && repeats_accept(c, op, shard))
+        op->highest = op->ballot;
     if (rc && !(rc == -ENODEV && op->kind == ROW_OP_FORGET && ballot_is_zero(op->config)))   /* All of it goes. */
         return rc;
     rc = row_batch_row(&c->batch, shard, op->name, &row);

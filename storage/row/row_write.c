@@ -121,7 +121,8 @@ WAITS int row_vote_collect(struct row_target *target, const struct row_proposal 
             target->moved = true;
             patience = soon < deadline ? soon : deadline;
         }
-        row_vote_step(&vote, replica, row_answer_of(reply->code, reply->sent), highest, body && body->existed);
+        bool holds = reply->code == -E_STALE && ballot_compare(highest, proposal->ballot) == 0;
+        row_vote_step(&vote, replica, holds ? ROW_ANSWER_UNKNOWN : row_answer_of(reply->code, reply->sent), highest, body && body->existed);
     }
     rpc_fan_close(&fan);
     if (!proposal->repair)

@@ -13,7 +13,7 @@
 struct race {
     void (*before)(struct row_cluster *c);    /* May be NULL. */
     void (*meanwhile)(struct row_cluster *c); /* When only the first replica has the write. */
-    bool conditional, empty, blob;
+    bool conditional, empty, blob, duplicates;
     int result;
     const char *value;                                       /* Afterwards. NULL: none. */
     void (*after)(struct row_cluster *c, struct race *race); /* May be NULL. */
@@ -107,6 +107,8 @@ static int on_accept(void *ctx, const struct rpc_request *request, struct rpc_me
         race->meanwhile(race->c);
         wait_group_done(&race->others);
     }
+    if (race->duplicates) /* Only the answer to the second copy arrives. */
+        return race->real.handler(race->real.ctx, request, reply, err);
     return rc;
 }
 
@@ -176,6 +178,23 @@ static void do_nothing(struct row_cluster *c)
     (void)c;
 }
 
+static bool is_never_upgraded(void *ctx)
+{
+    (void)ctx;
+    return false;
+}
+
+static void run_beside_release_0_5(struct row_cluster *c)
+{
+    c->client->is_upgraded = is_never_upgraded;
+}
+
+static void follow__the_refusal_of_a_duplicate_does_not_make_a_write_lost(void **state)
+{
+    (void)state;
+    RACE(.duplicates = true, .meanwhile = change, .conditional = true, .value = "mine");
+}
+
 static void follow__a_change_of_settings_leaves_no_outcome_unknown(void **state)
 {
     (void)state;
@@ -183,6 +202,8 @@ static void follow__a_change_of_settings_leaves_no_outcome_unknown(void **state)
     RACE(.meanwhile = change, .empty = true, .result = -E_STALE);
     RACE(.meanwhile = change, .conditional = true, .value = "mine");
     RACE(.meanwhile = change_and_read, .value = "mine");
+    RACE(.before = run_beside_release_0_5, .meanwhile = change_and_read, .result = -E_UNSURE,
+         .value = "mine");
 }
 
 static void follow__a_lagging_replica_gets_no_late_write_acknowledged(void **state)
@@ -267,6 +288,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(follow__a_change_of_settings_leaves_no_outcome_unknown),
+        cmocka_unit_test(follow__the_refusal_of_a_duplicate_does_not_make_a_write_lost),
         cmocka_unit_test(follow__a_lagging_replica_gets_no_late_write_acknowledged),
         cmocka_unit_test(follow__lost_blobs_are_proposed_again_only_before_their_collection),
         cmocka_unit_test(follow__a_write_that_a_move_overtakes_takes_effect_once),
