@@ -479,6 +479,7 @@ WAITS int row_batch_write(struct row_batch *batch, uint64_t lsn)
     struct kv_batch  *kv = store->kv_batch;
     uint8_t           applied[9] = { store->shelving ? ROW_FORMAT_SHELVES : ROW_FORMAT_PLAIN }, kind = ROW_KEY_APPLIED;
     struct row_key    key;
+    bool              unshelves = false;
     int               rc = 0;
 
     for (struct batch_shard *shard = batch->shards; shard && rc == 0; shard = shard->next)
@@ -513,12 +514,14 @@ WAITS int row_batch_write(struct row_batch *batch, uint64_t lsn)
     if (rc == 0)
         rc = kv_batch_put(kv, slice_of(&kind, 1), slice_of(applied, sizeof applied));
     for (struct batch_row *row = batch->dirty; row; row = row->next_dirty) {
-        store->unshelved += row->shelf_before != ROW_SHELF_NONE && row->shelf != row->shelf_before && !row->dropped;
+        unshelves |= row->shelf_before != ROW_SHELF_NONE && row->shelf != row->shelf_before && !row->dropped;
         note_loose(store, row);
     }
     store->writing = true;
+    store->unshelved += unshelves;
     if (rc == 0)
         rc = kv_write(store->device->kv, kv);
+    store->unshelved += unshelves;
     store->writing = false;
     log_changes(batch);
     if (rc)

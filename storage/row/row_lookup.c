@@ -33,7 +33,7 @@ WAITS static int read_shelved(struct row_store *store, struct slice key, uint64_
         return -ENOENT;
     int rc =
         row_shelves_get(store->device->kv, key, state ? state->shelves : UINT8_MAX, arena, ret_value, &shelf);
-    if (rc == -ENOENT && unshelved != store->unshelved)
+    if (rc == -ENOENT && (unshelved % 2 || unshelved != store->unshelved))
         return row_heads_get(store->device->kv, key, arena, ret_value);
     return rc;
 }
@@ -43,7 +43,7 @@ WAITS static int read_once(struct row_store *store, const uint8_t *shard, struct
 {
     uint64_t commits = store->commits, unshelved = store->unshelved;
     struct row_key key, data_key;
-    struct slice value[2], k = row_key_make(&key, ROW_KEY_HEAD, shard, name);
+    struct slice value[2] = {SLICE_NONE, SLICE_NONE}, k = row_key_make(&key, ROW_KEY_HEAD, shard, name);
     int rc;
 
     found->head = (struct row_head){0};

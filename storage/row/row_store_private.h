@@ -121,7 +121,7 @@ struct row_store {
     bool                shelving;         /* The index is of the format that has shelves. */
     bool              (*shelves_allowed)(void *ctx);   /* NULL: no. */
     void               *shelves_ctx;
-    uint64_t            unshelved;        /* Bumped before a row leaves its shelf, so that lookups in turn may miss it. */
+    uint64_t            unshelved;        /* Odd while a write takes a row off its shelf, so that lookups in turn may miss it. */
     struct row_loose    loose;
     uint64_t            opened;   /* By the wall clock. */
     struct ballot       voted;            /* No promise, accept or floor here was higher, but for a shard's 'voted_ahead'. */

@@ -240,6 +240,68 @@ static void shelve__sweeps_what_no_notice_covered(void **state)
     row_cluster_run(3, 3, sweep_unnoticed, NULL);
 }
 
+/* A write that waits until a lookup has missed the heads, and lands before that goes on to the shelves. */
+static struct race {
+    struct kv_backend backend;
+    const struct kv_backend *real;
+    bool missed, written;
+} race;
+
+WAITS static int write_after_miss(struct kv *kv, struct kv_batch *batch)
+{
+    while (!race.missed)
+        task_sleep(NS_PER_MS);
+    return race.real->write(kv, batch);
+}
+
+WAITS static int miss_before_write(struct kv *kv, const struct slice *key, uint32_t count,
+                                   struct arena *arena, struct slice *ret_value)
+{
+    kv->backend = race.real;
+    assert_int_equal(kv_read(kv, key, count, arena, ret_value), -ENOENT);
+    race.missed = true;
+    while (!race.written)
+        task_sleep(NS_PER_MS);
+    return -ENOENT;
+}
+
+WAITS static void put_again(void *c)
+{
+    assert_int_equal(put(c, "name", "again", NULL, 0, 0), 0);
+    race.written = true;
+}
+
+static void read_while_unshelving(struct row_cluster *c, void *arg)
+{
+    struct device *device = c->device[0];
+    struct row_found found;
+    struct arena arena;
+
+    (void)arg;
+    allow_shelves(c);
+    assert_int_equal(erase(c, "name"), 0);
+    assert_int_equal(shelved(device), 1);
+    race = (struct race){.backend = *device->kv->backend, .real = device->kv->backend};
+    race.backend.write = write_after_miss;
+    device->kv->backend = &race.backend;
+    assert_int_equal(env_spawn(device->rows->env, "put", put_again, c), 0);
+    while (!device->rows->writing)
+        task_sleep(NS_PER_MS);
+    race.backend.read = miss_before_write;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    assert_int_equal(row_store_read(device->rows, c->shard.id, SLICE("name"), ROW_FULL, c->shard.config, true,
+                                    &arena, &found),
+                     0);
+    assert_true(row_head_live(&found.head));
+    arena_done(&arena);
+}
+
+static void shelve__finds_a_row_that_leaves_its_shelf(void **state)
+{
+    (void)state;
+    row_cluster_run(1, 1, read_while_unshelving, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -247,6 +309,7 @@ int main(void)
         cmocka_unit_test(shelve__keeps_the_rules_of_a_row),
         cmocka_unit_test(shelve__sweeps_what_a_listing_met_if_it_is_chosen),
         cmocka_unit_test(shelve__sweeps_what_no_notice_covered),
+        cmocka_unit_test(shelve__finds_a_row_that_leaves_its_shelf),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
