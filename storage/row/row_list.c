@@ -6,7 +6,8 @@
  * other replicas are asked as well; a name on which still no quorum agrees is
  * read (and so repaired) by itself, a fold is looked into by a listing of its
  * own. Replicas leave out the deletions that they know to be chosen, so a name that
- * a quorum leaves out is not listed. Rounds follow until the page is full or the range ends. */
+ * a quorum leaves out is not listed. Where too few have left many out, one round asks
+ * for all rows. Rounds follow until the page is full or the range ends. */
 #include <string.h>
 
 #include "base/counter.h"
@@ -21,6 +22,7 @@ enum {
     REPAIRS_MAX = 6,              /* Of replicas that had missed the configuration, in one place. */
     DIFFERENCES_MAX = 8,     /* So many names are rather read than a page is cut short by a replica that lags. */
     FIRST_LOOSE_MAX = 32,    /* Deletions that a replica reports in a first round: the others may have shelved theirs. */
+    UNCONFIRMED_MAX = 64,    /* Reading so many names costs about as much as a round that asks for all rows. */
     BOUND_MAX = ROW_NAME_MAX + 1
 };
 
@@ -51,6 +53,8 @@ struct listing {
     struct bound       rest_from, rest_to;   /* What is left of the whole range, in all pieces. */
     /* The present round. */
     bool               first_round;
+    bool               all_rows;      /* Replicas report shelved rows too. */
+    bool               cut_short;     /* It ends at deletions for which the next round needs all rows. */
     struct rpc_fan     fan;
     struct source      source[ROW_REPLICAS_MAX];
     uint32_t           asked, got, lost;
@@ -120,7 +124,7 @@ static void ask_replica(struct listing *l, uint8_t replica, bool meta)
     q->meta = meta;
     q->uncounted = l->uncounted;
     q->tombstones = l->tombstones;
-    q->entries_only = !l->tombstones;
+    q->entries_only = !l->tombstones && !l->all_rows;
     q->loose_max = l->first_round ? FIRST_LOOSE_MAX : 0;
     rpc_fan_send(&l->fan, replica, t->node[replica], METHOD_ROW_RANGE, t->epoch, message);
     rpc_message_unref(message);
@@ -509,11 +513,57 @@ static void drop_laggards(struct listing *l)
     l->got = kept;
 }
 
+/* A deletion that some sources report, and that the others may have on a shelf. */
+static bool is_unconfirmed(const struct listing *l, uint32_t members, const struct group *g)
+{
+    bool listed = !(g->best.flags & ROW_FLAG_TOMBSTONE) && (g->best.folded || (g->best.flags & ROW_FLAG_COUNTED) || l->uncounted);
+
+    return !listed && members != l->got && !row_quorum(&l->target->members, g->alike) && !left_out(l, members);
+}
+
+/* In the rest of the round. Leaves the sources where they are. */
+static bool has_many_unconfirmed(struct listing *l)
+{
+    struct source saved[ROW_REPLICAS_MAX];
+    uint32_t      members, count = 0;
+    struct group  g;
+
+    memcpy(saved, l->source, sizeof saved);
+    while (count <= UNCONFIRMED_MAX && next_group(l, &members) == 0 && members) {
+        group_of(l, members, &g);
+        count += is_unconfirmed(l, members, &g);
+        pass_group(l, members);
+    }
+    memcpy(l->source, saved, sizeof saved);
+    return count > UNCONFIRMED_MAX;
+}
+
+/* Ends the round before the entry, if a bound can say that. */
+static bool cut_round(struct listing *l, const struct row_range_entry *e)
+{
+    struct bound at;
+
+    if (!l->reverse)
+        bound_set(&at, slice_compare(e->name, bound_slice(&l->from)) > 0 ? e->name : bound_slice(&l->from));
+    else if (e->folded)
+        bound_after(&at, e->name);
+    else
+        bound_next(&at, e->name);
+    if (l->reverse && l->to.size && (at.size == 0 || slice_compare(bound_slice(&at), bound_slice(&l->to)) > 0))
+        at = l->to;
+    if (at.size == 0)
+        return false;
+    l->reach = at;
+    l->cut_short = true;
+    return true;
+}
+
 /* Merges what was collected. -EAGAIN: replicas differ, and others could be asked first. */
 WAITS static int merge(struct listing *l)
 {
     uint32_t     members;
     struct group g;
+    bool         may_cut = !l->tombstones && !l->all_rows && l->next >= l->target->members.count;
     int          rc;
 
     compute_reach(l);
@@ -524,6 +574,11 @@ WAITS static int merge(struct listing *l)
         group_of(l, members, &g);
         if (g.corrupt)
             return -E_CORRUPT;
+        if (may_cut && is_unconfirmed(l, members, &g)) {
+            if (has_many_unconfirmed(l) && cut_round(l, &g.best))
+                return 0;
+            may_cut = false;
+        }
         if (row_quorum(&l->target->members, g.alike))
             rc = take_settled(l, &g);
         else if (left_out(l, members))
@@ -568,6 +623,8 @@ WAITS static int round_of(struct listing *l)
     memset(l->source, 0, sizeof l->source);
     l->asked = l->got = l->lost = 0;
     l->next = 0;
+    l->all_rows = l->cut_short;
+    l->cut_short = false;
     rpc_fan_open(&l->fan, l->target->client->rpc, l->deadline);
     ask_quorum(l);
     rc = collect(l);

@@ -302,6 +302,38 @@ static void shelve__finds_a_row_that_leaves_its_shelf(void **state)
     row_cluster_run(1, 1, read_while_unshelving, NULL);
 }
 
+static void list_half_shelved(struct row_cluster *c, void *arg)
+{
+    struct fixture f;
+
+    (void)arg;
+    setup(&f, c);
+    put_all(c);
+    delete_all(c);
+    assert_int_equal(put(c, name_of(ROWS / 4), "live", NULL, 0, 0), 0);
+    assert_int_equal(put(c, name_of(ROWS / 4 + 3 * ROWS / 8), "live", NULL, 0, 0), 0);
+    row_cluster_quiet(c);
+    row_store_gate_shelves(row_cluster_holder(c, 1)->rows, always, NULL);
+    sweep(&f);
+    assert_int_equal(shelved(row_cluster_holder(c, 1)), ROWS - 2);
+    row_cluster_down(row_cluster_holder(c, 0));
+    for (int kind = 0; kind < 4; kind++) {
+        struct row_range range = {
+            .limit = 9, .reverse = kind & 1, .delimiter = kind & 2 ? SLICE("/") : SLICE_NONE};
+        int64_t before = counter_value("row_list_resolved");
+
+        expect_page(c, range, 3, 3 * ROWS / 8);
+        assert_in_range(counter_value("row_list_resolved") - before, 0, ROWS / 3);
+    }
+    teardown(&f);
+}
+
+static void shelve__lists_in_bulk_what_only_one_replica_has_shelved(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, list_half_shelved, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -310,6 +342,7 @@ int main(void)
         cmocka_unit_test(shelve__sweeps_what_a_listing_met_if_it_is_chosen),
         cmocka_unit_test(shelve__sweeps_what_no_notice_covered),
         cmocka_unit_test(shelve__finds_a_row_that_leaves_its_shelf),
+        cmocka_unit_test(shelve__lists_in_bulk_what_only_one_replica_has_shelved),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
