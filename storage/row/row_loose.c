@@ -56,32 +56,45 @@ void row_loose_remove(struct row_loose *loose, const uint8_t *shard)
         h->rows--;
 }
 
+void row_loose_put_back(struct row_loose *loose, const struct row_loose_hint *hint, struct slice first,
+                        struct slice last)
+{
+    struct row_loose_hint *h = find_hint(loose, hint->shard, true);
+
+    if (!h)
+        h = start_hint(loose, hint->shard, true);
+    widen_hint(h, first);
+    widen_hint(h, last);
+    h->rows += hint->rows;
+    h->onward |= hint->onward;
+    h->failures = hint->failures;
+    h->retry_at = hint->retry_at;
+}
+
 void row_loose_met(struct row_loose *loose, const uint8_t *shard, struct slice first, struct slice last,
-                   uint64_t rows)
+                   uint64_t rows, bool onward)
 {
     if (rows < ROW_LOOSE_MIN)
         return;
-    struct row_loose_hint *h = find_hint(loose, shard, true);
-    if (!h)
-        h = start_hint(loose, shard, true);
-    widen_hint(h, first);
-    widen_hint(h, last);
-    h->rows += rows;
+    struct row_loose_hint hint = {.rows = rows, .onward = onward};
+    memcpy(hint.shard, shard, SHARD_ID_BYTES);
+    row_loose_put_back(loose, &hint, first, last);
 }
 
-static bool is_due(const struct row_loose_hint *h, int64_t quiet_since)
+static bool is_due(const struct row_loose_hint *h, int64_t now, int64_t quiet_since)
 {
-    if (h->rows == 0 || h->rows < h->worth)
+    if (h->rows == 0 || h->rows < h->worth || (h->failures && now < h->retry_at))
         return false;
     return h->listed || h->changed_at <= quiet_since || h->rows >= ROW_LOOSE_IMPATIENT;
 }
 
-bool row_loose_take(struct row_loose *loose, int64_t quiet_since, struct row_loose_hint *ret_hint)
+bool row_loose_take(struct row_loose *loose, int64_t now, int64_t quiet_since,
+                    struct row_loose_hint *ret_hint)
 {
     struct row_loose_hint *largest = NULL;
 
     for (struct row_loose_hint *h = loose->hint; h < loose->hint + ROW_LOOSE_HINTS; h++)
-        if (is_due(h, quiet_since) && (!largest || h->rows > largest->rows))
+        if (is_due(h, now, quiet_since) && (!largest || h->rows > largest->rows))
             largest = h;
     if (!largest)
         return false;

@@ -225,7 +225,8 @@ WAITS int row_store_scan(struct row_store *store, struct row_scan *scan)
     rc = kv_view(store->device->kv, walk_view, w);
     counter_add(row_scan_seeks, w->seeks);
     row_loose_met(&store->loose, scan->shard, slice_of(w->loose_first.bytes, w->loose_first.size),
-                  slice_of(w->loose_last.bytes, w->loose_last.size), w->loose);
+                  slice_of(w->loose_last.bytes, w->loose_last.size), w->loose,
+                  !scan->reverse && w->full && w->loose == scan->loose_max);
     if (rc == 0 && w->error == -ENODEV)
         row_damage_note(store, scan->shard, slice_of(w->last, w->last_size));
     if (rc == 0)

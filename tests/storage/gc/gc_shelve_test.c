@@ -334,6 +334,94 @@ static void shelve__lists_in_bulk_what_only_one_replica_has_shelved(void **state
     row_cluster_run(3, 3, list_half_shelved, NULL);
 }
 
+/* As after an upgrade: all deletions are loose, and no replica has a hint. */
+WAITS static void restart_with_loose_rows(struct row_cluster *c)
+{
+    put_all(c);
+    delete_all(c);
+    for (uint32_t i = 0; i < c->devices; i++)
+        row_cluster_reopen(c->device[i]);
+    allow_shelves(c);
+}
+
+static void sweep_at_start(struct row_cluster *c, void *arg)
+{
+    struct fixture f;
+
+    (void)arg;
+    setup(&f, c);
+    restart_with_loose_rows(c);
+    sweep(&f);
+    for (uint32_t i = 0; i < c->devices; i++)
+        assert_int_equal(keys(c->device[i], TOMBSTONES_KIND), ROWS - ROWS / MARKER_EVERY);
+    for (uint32_t i = 0; i < f.gc->count; i++)
+        assert_false(f.gc->worker[i]->job == GC_PURGE && gc_shelve(f.gc->worker[i]));
+    teardown(&f);
+}
+
+static void sweep_behind_short_scan(struct row_cluster *c, void *arg)
+{
+    static uint8_t out[64 * 1024];
+    struct row_scan scan = {.shard = c->shard.id,
+                            .entries_only = true,
+                            .limit = 1,
+                            .loose_max = ROW_LOOSE_MIN,
+                            .out = out,
+                            .out_capacity = sizeof out};
+    struct fixture f;
+
+    (void)arg;
+    setup(&f, c);
+    restart_with_loose_rows(c);
+    assert_int_equal(row_store_scan(c->device[0]->rows, &scan), 0);
+    assert_true(scan.more);
+    sweep(&f);
+    assert_int_equal(shelved(c->device[0]), ROWS);
+    teardown(&f);
+}
+
+static void sweep_without_quorum(struct row_cluster *c, void *arg)
+{
+    enum { WAIT_MS = 50, WAITS_MAX = 100 };
+    struct device *first = row_cluster_holder(c, 0);
+    struct fixture f;
+
+    (void)arg;
+    setup(&f, c);
+    put_all(c);
+    delete_all(c);
+    allow_shelves(c);
+    row_cluster_down(row_cluster_holder(c, 1));
+    row_cluster_down(row_cluster_holder(c, 2));
+    sweep(&f);
+    assert_int_equal(shelved(first), 0);
+    row_cluster_up(row_cluster_holder(c, 1));
+    for (int i = 0; i < WAITS_MAX && shelved(first) < ROWS; i++) {
+        task_sleep(WAIT_MS * NS_PER_MS);
+        sweep(&f);
+    }
+    assert_int_equal(shelved(first), ROWS);
+    teardown(&f);
+}
+
+static void shelve__sweeps_tombstones_once_after_a_start(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, sweep_at_start, NULL);
+}
+
+static void shelve__sweeps_on_behind_a_scan_that_stopped(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, sweep_behind_short_scan, NULL);
+}
+
+static void shelve__sweeps_again_when_a_quorum_is_back(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, sweep_without_quorum, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -343,6 +431,9 @@ int main(void)
         cmocka_unit_test(shelve__sweeps_what_no_notice_covered),
         cmocka_unit_test(shelve__finds_a_row_that_leaves_its_shelf),
         cmocka_unit_test(shelve__lists_in_bulk_what_only_one_replica_has_shelved),
+        cmocka_unit_test(shelve__sweeps_tombstones_once_after_a_start),
+        cmocka_unit_test(shelve__sweeps_on_behind_a_scan_that_stopped),
+        cmocka_unit_test(shelve__sweeps_again_when_a_quorum_is_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
