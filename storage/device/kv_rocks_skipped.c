@@ -5,6 +5,7 @@
 #include "base/counter.h"
 #include "storage/device/kv_rocks_private.h"
 
+COUNTER(kv_skipped_steps, "Steps that scans took over long runs of deleted keys.");
 COUNTER(kv_skipped_compactions, "Compactions of a range whose deleted keys slowed scans down.");
 
 enum {
@@ -33,6 +34,7 @@ rocksdb_iterator_t *rocks_iterate_past_deleted(struct rocks *r, rocksdb_readopti
                      rocksdb_perfcontext_metric(perf, rocksdb_internal_delete_skipped_count);
     rocksdb_set_perf_level(rocksdb_disable);
     rocksdb_perfcontext_destroy(perf);
+    counter_add(kv_skipped_steps, steps);
     if (rocksdb_iter_valid(it)) {
         struct slice *end = reverse ? &from : &to;
 

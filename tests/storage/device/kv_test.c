@@ -341,9 +341,15 @@ static void skipped_task(void *arg)
     assert_int_equal(kv_write(w->kv, w->batch), 0);
     int64_t before = counter_value("kv_skipped_compactions");
     for (int scans = 0; scans < SCANS_MAX; scans++) {
-        int count = 0;
+        int64_t steps = counter_value("kv_skipped_steps");
+        int     count = 0;
 
         assert_int_equal(kv_scan(w->kv, SLICE("0"), SLICE("9"), scans % 2, count_visit, &count), 0);
+        steps = counter_value("kv_skipped_steps") - steps;
+        if (counter_value("kv_skipped_compactions") == before)
+            assert_in_range(steps, KEYS - 2, 4 * KEYS);
+        else
+            assert_int_equal(steps, 0);
         assert_int_equal(count, 2);
         assert_int_equal(kv_reclaim(w->kv, false, UINT32_MAX), 0);
         assert_true(scans > 10 || counter_value("kv_skipped_compactions") == before);
