@@ -98,6 +98,22 @@ static void disk_log_append__before_a_discard(void **state)
     rs__disk_log_append__free_unpacked(append, NULL);
 }
 
+/* Stored as well: a configuration row while a range is copied. */
+static void row_value__of_a_shard_that_splits(void **state)
+{
+    static const uint8_t sample[] =
+        "\x42\x0b\x22\x02\x20\x01\x68\x01\x70\x08\x7a\x01s\x51\x02\x01\0\0\0\0\0\0";
+    Rs__RowValue *value = rs__row_value__unpack(NULL, sizeof sample - 1, sample);
+
+    (void)state;
+    assert_non_null(value);
+    assert_true(value->pieces->copying && value->pieces->pieces[0]->full);
+    assert_compare(value->pieces->mover, ==, 8);
+    assert_true(slice_is(slice_of(value->pieces->surplus.data, value->pieces->surplus.len), "s"));
+    assert_compare(value->missed_before, ==, 0x102);
+    rs__row_value__free_unpacked(value, NULL);
+}
+
 static void row_changes__request(void **state)
 {
     static const uint8_t sample[] = "\x08\x07\x12\x01s\x18\x03\x21\x02\x01\0\0\0\0\0\0\x28\x09\x30\xac\x02";
@@ -177,6 +193,7 @@ int main(void)
         cmocka_unit_test(shared_disk__reply),
         cmocka_unit_test(blob_read__of_a_caller_that_checks_the_segment),
         cmocka_unit_test(disk_log_append__before_a_discard),
+        cmocka_unit_test(row_value__of_a_shard_that_splits),
         cmocka_unit_test(row_changes__request),
         cmocka_unit_test(shard_watch__reply),
         cmocka_unit_test(row_changes__reply),
