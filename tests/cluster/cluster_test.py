@@ -11,7 +11,8 @@ import subprocess
 import sys
 import time
 
-from testkit.hosts import MEMBERS, Cluster, Report, address, check, counter, enclose, missing, together
+from testkit.cloud import together
+from testkit.hosts import MEMBERS, Cluster, Report, address, check, counter, enclose, missing
 from testkit.load import Load, in_the_end
 
 FAULTS = []                          # (name, function, whether it is in the short form, whether it wants etcd, what the load asks for)

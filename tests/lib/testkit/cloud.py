@@ -217,6 +217,24 @@ class Cloud:
                 shutil.rmtree(self.dir, ignore_errors=True)
 
 
+def together(calls):
+    """Runs all at once; raises what the first one raised."""
+    failed = []
+
+    def guarded(call):
+        try:
+            call()
+        except Exception as e:
+            failed.append(e)
+    threads = [threading.Thread(target=guarded, args=(c,)) for c in calls]
+    for t in threads:
+        t.start()
+    for t in threads:
+        t.join()
+    if failed:
+        raise failed[0]
+
+
 class Nodes:
     """The same cloud as separate processes over TCP: node 1 control and proxy, nodes 2 to 4 storage with two devices each."""
 
@@ -251,21 +269,7 @@ class Nodes:
             self.processes[n] = Process(['node', '--config', config], os.path.join(self.dir, 'log%d' % n))
 
     def start(self):
-        import threading
-        failed = []
-
-        def run(p):
-            try:
-                p.start()
-            except Exception as e:
-                failed.append(e)
-        threads = [threading.Thread(target=run, args=(p,)) for p in self.processes.values()]
-        for t in threads:
-            t.start()
-        for t in threads:
-            t.join()
-        if failed:
-            raise failed[0]
+        together([p.start for p in self.processes.values()])
         return self
 
     def client(self, **options):

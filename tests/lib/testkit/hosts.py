@@ -12,10 +12,9 @@ import signal
 import struct
 import subprocess
 import sys
-import threading
 import time
 
-from testkit.cloud import PASSWORD, PROGRAM, TOP, Process, Report, check, counter, make_ca, make_cert, until
+from testkit.cloud import PASSWORD, PROGRAM, TOP, Process, Report, check, counter, make_ca, make_cert, together, until
 from testkit.undo import on_failure
 
 ROOM = '/run/ringstack-cluster'      # Of this mount namespace only.
@@ -218,24 +217,6 @@ class Member(Host):
         on_failure(self.revive)
         self.process.process.kill()
         self.process.process.wait()
-
-
-def together(calls):
-    """Runs all at once; raises what the first one raised."""
-    failed = []
-
-    def guarded(call):
-        try:
-            call()
-        except Exception as e:
-            failed.append(e)
-    threads = [threading.Thread(target=guarded, args=(c,)) for c in calls]
-    for t in threads:
-        t.start()
-    for t in threads:
-        t.join()
-    if failed:
-        raise failed[0]
 
 
 class Cluster:

@@ -3,9 +3,8 @@ store and the drives too, and its namespace is the outside of the external netwo
 import os
 import shutil
 import tempfile
-import threading
 
-from testkit.cloud import PASSWORD, Process, check, make_ca, make_cert
+from testkit.cloud import PASSWORD, Process, check, make_ca, make_cert, together
 from testkit.glance import Api
 from testkit.guest_net import enter, run
 
@@ -42,11 +41,7 @@ class Machines:
             self.nodes[n] = Process(['node', '--config', config], '%s/log%d' % (self.dir, n), before=['nsenter', '--net=/run/netns/' + name])
 
     def start(self):
-        threads = [threading.Thread(target=p.start) for p in self.nodes.values()]   # Each waits for the other one.
-        for t in threads:
-            t.start()
-        for t in threads:
-            t.join()
+        together([p.start for p in self.nodes.values()])   # Each waits for the other one.
         check(all(p.process.poll() is None for p in self.nodes.values()), 'a node ended')
 
     def stop(self):

@@ -2,9 +2,8 @@
 import concurrent.futures
 import shutil
 import tempfile
-import threading
 
-from testkit.cloud import PASSWORD, RANKS, Process, Report, check, free_base, until
+from testkit.cloud import PASSWORD, RANKS, Process, Report, check, free_base, together, until
 from testkit.nova import Api
 
 
@@ -34,11 +33,7 @@ class Two:
             self.processes.append(Process(['node', '--config', config], '%s/log%d' % (self.dir, n)))
 
     def __enter__(self):
-        threads = [threading.Thread(target=p.start) for p in self.processes]
-        for t in threads:
-            t.start()
-        for t in threads:
-            t.join()
+        together([p.start for p in self.processes])
         check(all(p.process.poll() is None for p in self.processes), 'a node ended')
         return self
 
