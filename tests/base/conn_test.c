@@ -419,17 +419,6 @@ static void use_bulk_echo(struct pair *p, struct conn *conn)
     assert_int_equal(task_group_wait(&group, TASK_FOREVER), 0);
 }
 
-static void conn__reads_and_writes_at_once(void **state)
-{
-    struct pair p = { .serve = serve_echo, .use = use_bulk_echo };
-    (void)state;
-    run_pair(&p);
-    p = (struct pair) { .serve = serve_echo, .use = use_bulk_echo, .tls = true, .name = "node.test" };
-    run_pair(&p);
-    p = (struct pair) { .serve = use_bulk_echo, .use = serve_echo, .tls = true, .members = true, .name = "node.test" };
-    run_pair(&p);
-}
-
 /* --- Deadlines, cancellation, closing --- */
 
 static void serve_until_closed(struct pair *p, struct conn *conn)
@@ -474,17 +463,6 @@ static void serve_after_write(struct pair *p, struct conn *conn)
     assert_true(rc == 0 || rc == -ECONNRESET || rc == -EPROTO);
 }
 
-static void conn__deadlines_hold(void **state)
-{
-    struct pair p = { .serve = serve_after_write, .use = use_deadline };
-    (void)state;
-    run_pair(&p);
-    p = (struct pair) { .serve = serve_after_write, .use = use_deadline, .tls = true, .name = "node.test" };
-    run_pair(&p);
-    p = (struct pair) { .serve = use_deadline, .use = serve_after_write, .tls = true, .members = true, .name = "node.test" };
-    run_pair(&p);
-}
-
 static void use_hello(struct pair *p, struct conn *conn)
 {
     assert_int_equal(write_bytes(p, conn, "x", 1), 0);
@@ -497,15 +475,6 @@ static void serve_sees_close(struct pair *p, struct conn *conn)
     size_t  n;
     assert_int_equal(conn_read(conn, &byte, 1, soon(p->env), &n), 0);
     serve_until_closed(p, conn);
-}
-
-static void conn__peer_closed_is_seen(void **state)
-{
-    struct pair p = { .serve = serve_sees_close, .use = use_hello };
-    (void)state;
-    run_pair(&p);
-    p = (struct pair) { .serve = serve_sees_close, .use = use_hello, .tls = true, .name = "node.test" };
-    run_pair(&p);
 }
 
 static void read_shut_task(void *arg)
@@ -538,15 +507,6 @@ static void serve_discard(struct pair *p, struct conn *conn)
     size_t  n;
     int     rc = conn_read(conn, &byte, 1, soon(p->env), &n);
     assert_true((rc == 0 && n == 0) || rc == -ECONNRESET);
-}
-
-static void conn__shutdown_ends_waits(void **state)
-{
-    struct pair p = { .serve = serve_discard, .use = use_shutdown };
-    (void)state;
-    run_pair(&p);
-    p = (struct pair) { .serve = serve_discard, .use = use_shutdown, .tls = true, .name = "node.test" };
-    run_pair(&p);
 }
 
 static void read_cancelled_task(void *arg)
@@ -762,7 +722,25 @@ static void run_case(void **state)
     run_pair(*state);
 }
 
-#define PAIR_CASE(name, ...) { #name, run_case, NULL, NULL, &(struct pair) { __VA_ARGS__ } }
+static void run_also_with_tls(void **state)
+{
+    const struct pair *p = *state;
+
+    run_pair(&(struct pair) { .serve = p->serve, .use = p->use });
+    run_pair(&(struct pair) { .serve = p->serve, .use = p->use, .tls = true, .name = "node.test" });
+}
+
+/* Then between members, with the sides exchanged. */
+static void run_both_ways(void **state)
+{
+    const struct pair *p = *state;
+
+    run_also_with_tls(state);
+    run_pair(&(struct pair) { .serve = p->use, .use = p->serve, .tls = true, .members = true, .name = "node.test" });
+}
+
+#define PAIR_CASE_BY(run, name, ...) { #name, run, NULL, NULL, &(struct pair) { __VA_ARGS__ } }
+#define PAIR_CASE(name, ...) PAIR_CASE_BY(run_case, name, __VA_ARGS__)
 
 int main(void)
 {
@@ -776,10 +754,10 @@ int main(void)
         PAIR_CASE(tls__silent_client_times_out, .serve = serve_silent_tls, .use = use_silence),
         cmocka_unit_test(tls__bad_files_are_errors),
         cmocka_unit_test(conn__slow_reader_gets_everything),
-        cmocka_unit_test(conn__reads_and_writes_at_once),
-        cmocka_unit_test(conn__deadlines_hold),
-        cmocka_unit_test(conn__peer_closed_is_seen),
-        cmocka_unit_test(conn__shutdown_ends_waits),
+        PAIR_CASE_BY(run_both_ways, conn__reads_and_writes_at_once, .serve = serve_echo, .use = use_bulk_echo),
+        PAIR_CASE_BY(run_both_ways, conn__deadlines_hold, .serve = serve_after_write, .use = use_deadline),
+        PAIR_CASE_BY(run_also_with_tls, conn__peer_closed_is_seen, .serve = serve_sees_close, .use = use_hello),
+        PAIR_CASE_BY(run_also_with_tls, conn__shutdown_ends_waits, .serve = serve_discard, .use = use_shutdown),
         PAIR_CASE(conn__cancellation_ends_reads, .serve = serve_discard, .use = use_cancel),
         cmocka_unit_test(listener__errors_and_closing),
         cmocka_unit_test(listener__v6_and_names),

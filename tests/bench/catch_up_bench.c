@@ -4,8 +4,8 @@
  *
  * One drive misses 1,200 writes, as in 60 s at 20 a second, and returns. Repair runs with its default settings. The work is counted
  * in blobs checked from the start of the outage to full redundancy, which does not depend on what else the machine does. */
-#include <sys/resource.h>
 
+#include "tests/bench/cpu_time.h"
 #include "tests/storage/repair/outage.h"
 
 enum { MISSED = 1200 };
@@ -15,15 +15,6 @@ struct trial {
     uint32_t stored;
     int64_t checked;
 };
-
-static double cpu_s(void)
-{
-    struct rusage usage;
-
-    getrusage(RUSAGE_SELF, &usage);
-    return (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
-           (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6;
-}
 
 static void trial_task(void *arg)
 {

@@ -5,11 +5,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 
 #include "base/counter.h"
 #include "base/log.h"
 #include "base/rng.h"
+#include "tests/bench/cpu_time.h"
 #include "tests/lib/disk_cluster.h"
 
 struct workload {
@@ -43,14 +43,6 @@ struct bench {
     int64_t                until, latency;
     uint32_t               running;
 };
-
-static double cpu_s(void)
-{
-    struct rusage u;
-
-    getrusage(RUSAGE_SELF, &u);
-    return (double)(u.ru_utime.tv_sec + u.ru_stime.tv_sec) + (double)(u.ru_utime.tv_usec + u.ru_stime.tv_usec) / 1e6;
-}
 
 WAITS static int one(struct bench *b, uint64_t offset, struct arena *arena)
 {

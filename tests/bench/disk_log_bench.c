@@ -5,13 +5,13 @@
  *   disk_log_bench [DIRECTORY [SECONDS [BYTES]]] */
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 
 #include "base/counter.h"
 #include "base/env_kernel.h"
 #include "proto/storage.pb-c.h"
 #include "storage/disk_log/disk_log.h"
+#include "tests/bench/cpu_time.h"
 
 enum { DEVICES = 3, TIMES_MAX = 1 << 20 };
 
@@ -138,14 +138,6 @@ static const char *quantiles(struct bench *b, char text[128])
     snprintf(text, 128, "%u 10 %%, %u median, %u 90 %%, %u 99 %%", b->us[b->done / 10], b->us[b->done / 2],
              b->us[b->done * 9ul / 10], b->us[b->done * 99ul / 100]);
     return text;
-}
-
-static double cpu_s(void)
-{
-    struct rusage u;
-
-    getrusage(RUSAGE_SELF, &u);
-    return (double)(u.ru_utime.tv_sec + u.ru_stime.tv_sec) + (double)(u.ru_utime.tv_usec + u.ru_stime.tv_usec) / 1e6;
 }
 
 /* What the device itself takes for the same sectors, for comparison. */

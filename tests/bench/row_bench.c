@@ -4,10 +4,10 @@
  *   row_bench [CONCURRENCY [OPERATIONS [BYTES [ROWS [DEVICES [w|r]]]]]] */
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/resource.h>
 #include <time.h>
 
 #include "base/counter.h"
+#include "tests/bench/cpu_time.h"
 #include "tests/lib/row_cluster.h"
 
 struct bench {
@@ -17,14 +17,6 @@ struct bench {
     bool                write, only_write;
     enum row_want       want;
 };
-
-static double cpu_s(void)
-{
-    struct rusage u;
-
-    getrusage(RUSAGE_SELF, &u);
-    return (double)(u.ru_utime.tv_sec + u.ru_stime.tv_sec) + (double)(u.ru_utime.tv_usec + u.ru_stime.tv_usec) / 1e6;
-}
 
 static double wall_s(void)
 {

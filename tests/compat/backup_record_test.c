@@ -1,5 +1,6 @@
 /* Fixed samples of docs/formats/backup.md and protection.md: the records of backups and of protection, and the keys of
  * series. */
+#include "tests/lib/arena_case.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
@@ -10,10 +11,7 @@
 
 static void record__keeps_its_checks_and_lock(void **state)
 {
-    struct arena arena;
-
     (void)state;
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
     const Rs__CinderBackup *b =
         record_unpack(&arena, &rs__cinder_backup__descriptor,
                       SLICE("\x80\3\1\x88\3\2\x90\3\3\x98\3\4\xa0\3\5\xa8\3\6\xb2\3\2no\xe2\3\1u\xe8\3\1"));
@@ -27,15 +25,11 @@ static void record__keeps_its_checks_and_lock(void **state)
     assert_string_equal(b->lock_failure, "no");
     assert_string_equal(b->undo_snapshot_id, "u");
     assert_true(b->verified_unasked);
-    arena_done(&arena);
 }
 
 static void record__keeps_its_size_and_presence(void **state)
 {
-    struct arena arena;
-
     (void)state;
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
     const Rs__CinderBackup *b = RECORD_UNPACK(
         &arena, rs__cinder_backup, SLICE("\xb0\4\1\xb8\4\2\xc0\4\3\xc9\4\1\2\3\4\5\6\7\x08\xd0\4\5"));
     assert_non_null(b);
@@ -44,30 +38,22 @@ static void record__keeps_its_size_and_presence(void **state)
     assert_int_equal(b->present_at, 3);
     assert_int_equal(b->presence_digest, UINT64_C(0x0807060504030201));
     assert_int_equal(b->damaged_part, 5);
-    arena_done(&arena);
 }
 
 static void plan__keeps_its_place(void **state)
 {
-    struct arena arena;
-
     (void)state;
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
     const Rs__ProtectionPlan *plan =
         RECORD_UNPACK(&arena, rs__protection_plan, SLICE("\x0a\5cloud\x41\1\2\3\4\5\6\7\x08\x48\x09"));
     assert_non_null(plan);
     assert_string_equal(plan->id, "cloud");
     assert_int_equal(plan->place, UINT64_C(0x0807060504030201));
     assert_int_equal(plan->moved_at, 9);
-    arena_done(&arena);
 }
 
 static void account_and_image__keep_their_fields(void **state)
 {
-    struct arena arena;
-
     (void)state;
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
     const Rs__ProtectedAccount *a = RECORD_UNPACK(&arena, rs__protected_account, SLICE("\x12\1a\x2a\1s"));
     assert_non_null(a);
     assert_true(slice_is(pb_slice(a->config), "a") && slice_is(pb_slice(a->service_config), "s"));
@@ -75,28 +61,20 @@ static void account_and_image__keep_their_fields(void **state)
     assert_non_null(image);
     assert_int_equal(image->checked_at, 4);
     assert_int_equal(image->locked_until, 5);
-    arena_done(&arena);
 }
 
 static void bucket__keeps_its_account_and_its_successor(void **state)
 {
-    struct arena arena;
-
     (void)state;
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
     const Rs__ProtectedBucket *b = RECORD_UNPACK(&arena, rs__protected_bucket, SLICE("\xa8\1\1"));
     assert_true(b && b->service && !b->superseded);
     b = RECORD_UNPACK(&arena, rs__protected_bucket, SLICE("\xb0\1\1"));
     assert_true(b && !b->service && b->superseded);
-    arena_done(&arena);
 }
 
 static void bucket__keeps_its_verification(void **state)
 {
-    struct arena arena;
-
     (void)state;
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
     const Rs__ProtectedBucket *b = RECORD_UNPACK(
         &arena, rs__protected_bucket,
         SLICE("\x3a\4\x28\5\x30\1\x60\1\xb8\1\2\xc2\1\1f\xc8\1\3\xd2\1\2no\xd8\1\4\xe2\1\1s\xe8\1\1"
@@ -114,7 +92,6 @@ static void bucket__keeps_its_verification(void **state)
     assert_compare(b->suspected_since, ==, 6);
     assert_string_equal(b->check_failure, "no");
     assert_true(slice_is(pb_slice(b->check_from), "f") && slice_is(pb_slice(b->suspects), "s"));
-    arena_done(&arena);
 }
 
 static void series__keeps_its_key(void **state)
@@ -147,28 +124,24 @@ static void bucket_series__keep_their_names(void **state)
 
 static void bucket__has_a_measured_step_or_an_estimate_from_all_snapshots(void **state)
 {
-    struct arena arena;
-
     (void)state;
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
     const Rs__ProtectedBucket *b = RECORD_UNPACK(&arena, rs__protected_bucket, SLICE("\xa0\3\x80\x08"));
     assert_int_equal(bucket_verify_step_bytes(b), 1024);
     /* Of release 0.4: an empty snapshot, and an older one with 100 versions and 7 bytes. */
     b = RECORD_UNPACK(&arena, rs__protected_bucket, SLICE("\x3a\0\x3a\4\x18\x64\x20\7"));
     assert_int_equal(bucket_verify_step_bytes(b), 32007);
-    arena_done(&arena);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(bucket__has_a_measured_step_or_an_estimate_from_all_snapshots),
-        cmocka_unit_test(record__keeps_its_checks_and_lock),
-        cmocka_unit_test(record__keeps_its_size_and_presence),
-        cmocka_unit_test(plan__keeps_its_place),
-        cmocka_unit_test(account_and_image__keep_their_fields),
-        cmocka_unit_test(bucket__keeps_its_account_and_its_successor),
-        cmocka_unit_test(bucket__keeps_its_verification),
+        ARENA_CASE(bucket__has_a_measured_step_or_an_estimate_from_all_snapshots, ARENA_LIMIT_DEFAULT),
+        ARENA_CASE(record__keeps_its_checks_and_lock, ARENA_LIMIT_DEFAULT),
+        ARENA_CASE(record__keeps_its_size_and_presence, ARENA_LIMIT_DEFAULT),
+        ARENA_CASE(plan__keeps_its_place, ARENA_LIMIT_DEFAULT),
+        ARENA_CASE(account_and_image__keep_their_fields, ARENA_LIMIT_DEFAULT),
+        ARENA_CASE(bucket__keeps_its_account_and_its_successor, ARENA_LIMIT_DEFAULT),
+        ARENA_CASE(bucket__keeps_its_verification, ARENA_LIMIT_DEFAULT),
         cmocka_unit_test(series__keeps_its_key),
         cmocka_unit_test(bucket_series__keep_their_names)};
 

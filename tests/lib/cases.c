@@ -30,7 +30,7 @@ void test_case_run(void **state)
     if (test->on_kernel)
         run_on_kernel(test);
     else if (test->on_rows)
-        row_cluster_run(test->devices, test->devices, run_on_rows, test);
+        row_cluster_run(test->devices, test->replicas ? test->replicas : test->devices, run_on_rows, test);
     else if (test->on_disks)
         disk_cluster_run(test->on_disks);
     else

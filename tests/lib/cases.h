@@ -16,7 +16,7 @@ struct test_case {
     void (*on_rows)(struct row_cluster *c);
     void (*on_disks)(struct disk_cluster *f);
     void (*on_objects)(struct object_cluster *f);
-    uint32_t devices; /* Of the row_cluster. Each device holds a replica. */
+    uint32_t devices, replicas; /* Of the row_cluster. Without 'replicas', each device holds one. */
 };
 void test_case_run(void **state);
 
@@ -25,6 +25,8 @@ void test_case_run(void **state);
 /* On the kernel's env. 'dir' is the path of an empty directory, which is removed afterwards. */
 #define KERNEL_CASE(test) TEST_CASE(#test, .on_kernel = (test))
 #define ROW_CASE(test, count) TEST_CASE(#test, .on_rows = (test), .devices = (count))
+#define NAMED_ROW_CASE(name, test, device_count, replica_count)                                              \
+    TEST_CASE(#name, .on_rows = (test), .devices = (device_count), .replicas = (replica_count))
 #define DISK_CASE(test) TEST_CASE(#test, .on_disks = (test))
 #define OBJECT_CASE(test) TEST_CASE(#test, .on_objects = (test))
 

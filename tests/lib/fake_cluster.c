@@ -231,3 +231,10 @@ void edit_host(const char *name, void (*edit)(Rs__NovaHost *host))
     host_edit = edit;
     request(edit_task, (struct request){.id = name});
 }
+
+void run_in_cloud(void **test)
+{
+    open_cloud(3, 1);
+    ((void (*)(void)) * test)();
+    close_cloud(test);
+}

@@ -39,4 +39,8 @@ void open_cloud(uint32_t count, uint64_t seed);
 void close_cloud(void **state);
 void edit_host(const char *name, void (*edit)(Rs__NovaHost *host));
 
+/* A case that takes no argument, between open_cloud(3, 1) and close_cloud(). */
+void run_in_cloud(void **test);
+#define CLOUD_CASE(test) ((struct CMUnitTest){#test, run_in_cloud, NULL, NULL, (void *)(test)})
+
 #endif

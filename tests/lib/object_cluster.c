@@ -115,6 +115,23 @@ WAITS void object_cluster_collect(struct object_cluster *f, int rounds)
     }
 }
 
+WAITS uint64_t object_cluster_bytes(struct object_cluster *f, struct container *c)
+{
+    struct shard_stats stats;
+
+    assert_int_equal(container_stats(f->service, c, f->soon, &stats, NULL), 0);
+    return stats.bytes;
+}
+
+WAITS struct container *object_cluster_switch(struct object_cluster *f, struct container *c, enum versioning versioning)
+{
+    struct config_changes changes = { .versioning = &versioning };
+
+    assert_int_equal(container_update(f->service, c, &changes, f->soon, NULL), 0);
+    container_unref(c);
+    return object_cluster_open(f, "box");
+}
+
 WAITS uint32_t object_cluster_blobs(struct object_cluster *f)
 {
     uint8_t  seen[256][BLOB_ID_BYTES];
@@ -187,14 +204,14 @@ WAITS int object_cluster_put(struct object_cluster *f, struct container *c, cons
     return rc;
 }
 
-WAITS void object_cluster_compare(struct object_cluster *f, const struct object *object, uint64_t seed, uint64_t size)
+WAITS void object_cluster_compare_range(struct object_cluster *f, const struct object *o, uint64_t seed, uint64_t first,
+                                        uint64_t size)
 {
     struct object_body body;
     struct slice       bytes = SLICE_NONE;
-    uint64_t           at = 0;
+    uint64_t           at = first;
 
-    assert_int_equal(object->size, size);
-    assert_int_equal(object_body_open(f->service, object, 0, size, f->soon, &body, NULL), 0);
+    assert_int_equal(object_body_open(f->service, o, first, size, f->soon, &body, NULL), 0);
     do {
         assert_int_equal(object_body_next(&body, &bytes, NULL), 0);
         for (size_t i = 0; i < bytes.size; i += 4096) {
@@ -205,8 +222,14 @@ WAITS void object_cluster_compare(struct object_cluster *f, const struct object 
         }
         at += bytes.size;
     } while (bytes.size);
-    assert_int_equal(at, size);
+    assert_int_equal(at, first + size);
     object_body_close(&body);
+}
+
+WAITS void object_cluster_compare(struct object_cluster *f, const struct object *object, uint64_t seed, uint64_t size)
+{
+    assert_int_equal(object->size, size);
+    object_cluster_compare_range(f, object, seed, 0, size);
 }
 
 WAITS int object_cluster_check(struct object_cluster *f, struct container *c, const char *name,

@@ -29,6 +29,10 @@ WAITS struct container *object_cluster_container(struct object_cluster *f, const
                                                  enum versioning versioning);
 /* As it is configured now. */
 WAITS struct container *object_cluster_open(struct object_cluster *f, const char *name);
+/* Sets the versioning. Gives up 'c', and returns the container as it is configured then. */
+WAITS struct container *object_cluster_switch(struct object_cluster *f, struct container *c, enum versioning versioning);
+/* The bytes that the container counts. */
+WAITS uint64_t object_cluster_bytes(struct object_cluster *f, struct container *c);
 
 /* Bytes of a value: 'size' bytes that follow from the seed. */
 void object_cluster_fill(uint64_t seed, uint64_t offset, uint8_t *to, size_t size);
@@ -41,5 +45,7 @@ WAITS int object_cluster_check(struct object_cluster *f, struct container *c, co
 /* The whole body of an object that was read. */
 WAITS void object_cluster_compare(struct object_cluster *f, const struct object *object, uint64_t seed,
                                   uint64_t size);
+WAITS void object_cluster_compare_range(struct object_cluster *f, const struct object *o, uint64_t seed, uint64_t first,
+                                        uint64_t size);
 
 #endif

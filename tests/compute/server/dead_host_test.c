@@ -110,9 +110,8 @@ static void apart(Rs__NovaServer *s)
     s->group_id = "anti-affinity";
 }
 
-static void restart__within_30_s_and_three_times_at_most(void **state)
+static void restart__within_30_s_and_three_times_at_most(void)
 {
-    open_cloud(3, 1);
     request(turn_on, (struct request){0});
     for (int time = 0; time <= RESTART_TIMES_MAX; time++) {
         uint32_t was = node_of(SERVER_ID(1));
@@ -124,7 +123,6 @@ static void restart__within_30_s_and_three_times_at_most(void **state)
         assert_string_equal(fake_find(FAKE_PORT, "port0")->host, server(SERVER_ID(1))->host);
     }
     assert_reported("three times");
-    close_cloud(state);
 }
 
 static void restart__also_when_the_next_host_fails_as_the_last_returns(void **state)
@@ -144,9 +142,8 @@ static void restart__also_when_the_next_host_fails_as_the_last_returns(void **st
 }
 
 /* Two of three machines take the control store with them. */
-static void restart__also_when_the_new_host_fails_before_the_old_returns(void **state)
+static void restart__also_when_the_new_host_fails_before_the_old_returns(void)
 {
-    open_cloud(3, 1);
     request(turn_on, (struct request){0});
     crash_node(1);
     pass(25);
@@ -160,7 +157,6 @@ static void restart__also_when_the_new_host_fails_before_the_old_returns(void **
     pass(30);
     assert_int_not_equal(node_of(SERVER_ID(1)), second);
     assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
-    close_cloud(state);
 }
 
 static const char *status_of_migration(const char *id)
@@ -276,9 +272,8 @@ static void restart__a_second_try_keeps_the_group_and_fails_visibly(void **state
     close_cloud(state);
 }
 
-static void restart__of_an_unfinished_build_rewrites_the_lease(void **state)
+static void restart__of_an_unfinished_build_rewrites_the_lease(void)
 {
-    open_cloud(3, 1);
     isolate(2);
     request(create, (struct request){.id = SERVER_ID(2), .edit = on_host2});
     pass(30);
@@ -288,12 +283,10 @@ static void restart__of_an_unfinished_build_rewrites_the_lease(void **state)
     request(turn_on, (struct request){0});
     pass(5);
     assert_compare(host_lease(&nova()->rest.mirror, "host2")->mod_revision, >, revision);
-    close_cloud(state);
 }
 
-static void restart__keeps_groups_and_wishes(void **state)
+static void restart__keeps_groups_and_wishes(void)
 {
-    open_cloud(3, 1);
     request(make_group, (struct request){.id = "affinity"});
     request(make_group, (struct request){.id = "anti-affinity"});
     add_server(SERVER_ID(2), opted_out);
@@ -313,12 +306,10 @@ static void restart__keeps_groups_and_wishes(void **state)
     assert_int_equal(used_by("host1"), 2 * flavor.ram);
     assert_reported("opted out");
     assert_reported("'server group'");
-    close_cloud(state);
 }
 
-static void restart__waits_for_room(void **state)
+static void restart__waits_for_room(void)
 {
-    open_cloud(3, 1);
     request(turn_on, (struct request){0});
     edit_host("host3", toggle_disabled);
     flavor.ram = 3800;
@@ -330,12 +321,10 @@ static void restart__waits_for_room(void **state)
     edit_host("host3", toggle_disabled);
     pass(5);
     assert_int_equal(node_of(SERVER_ID(1)), 3);
-    close_cloud(state);
 }
 
-static void restart__an_affinity_group_needs_room_for_all(void **state)
+static void restart__an_affinity_group_needs_room_for_all(void)
 {
-    open_cloud(3, 1);
     request(turn_on, (struct request){0});
     request(make_group, (struct request){.id = "affinity"});
     edit_host("host3", toggle_disabled);
@@ -349,7 +338,6 @@ static void restart__an_affinity_group_needs_room_for_all(void **state)
     pass(5);
     assert_compare(node_of(SERVER_ID(2)), ==, 3);
     assert_compare(node_of(SERVER_ID(3)), ==, 3);
-    close_cloud(state);
 }
 
 static void restart__not_when_half_of_the_hosts_fail(void **state)
@@ -457,9 +445,8 @@ static void start__from_the_shelf_goes_on_to_another_host(void **state)
     }
 }
 
-static void start__of_a_server_that_opted_out_fails_where_it_is(void **state)
+static void start__of_a_server_that_opted_out_fails_where_it_is(void)
 {
-    open_cloud(3, 1);
     add_server(SERVER_ID(2), opted_out);
     run_job(SERVER_ID(2), RS__NOVA_JOB__NOVA_STOP, NULL);
     fake.broken = "host1";
@@ -467,7 +454,6 @@ static void start__of_a_server_that_opted_out_fails_where_it_is(void **state)
     assert_int_equal(node_of(SERVER_ID(2)), 1);
     assert_state(SERVER_ID(2), "stopped", GUEST_OFF);
     assert_non_null(strstr(server(SERVER_ID(2))->fault->message, "no guest starts"));
-    close_cloud(state);
 }
 
 static void start__on_the_only_host_is_reported_and_repeated(void **state)
@@ -486,11 +472,10 @@ static void start__on_the_only_host_is_reported_and_repeated(void **state)
     close_cloud(state);
 }
 
-static void start__outlasts_a_fault_of_all_hosts(void **state)
+static void start__outlasts_a_fault_of_all_hosts(void)
 {
     char why[SERVER_WHY_MAX];
 
-    open_cloud(3, 1);
     fake.broken = "host";
     crash_node(1);
     fake_find(FAKE_GUEST, SERVER_ID(1))->state = GUEST_OFF;
@@ -502,7 +487,6 @@ static void start__outlasts_a_fault_of_all_hosts(void **state)
     pass(RETRY_DOWN_S + 2);
     assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
     assert_reported("\"crashed\": []");
-    close_cloud(state);
 }
 
 static void start__is_repeated_in_time_however_long_it_has_failed(void **state)
@@ -519,9 +503,8 @@ static void start__is_repeated_in_time_however_long_it_has_failed(void **state)
     }
 }
 
-static void start__waits_until_its_host_is_no_longer_fenced(void **state)
+static void start__waits_until_its_host_is_no_longer_fenced(void)
 {
-    open_cloud(3, 1);
     isolate(1);
     pass(30);
     crash_node(1);
@@ -535,12 +518,10 @@ static void start__waits_until_its_host_is_no_longer_fenced(void **state)
     pass(3);
     assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->boots, 2);
     assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
-    close_cloud(state);
 }
 
-static void start__with_a_fault_of_the_server_fails_once_where_it_is(void **state)
+static void start__with_a_fault_of_the_server_fails_once_where_it_is(void)
 {
-    open_cloud(3, 1);
     fake.fails = -EINVAL;
     fake.fails_in = "guest_start";
     fake_guest_becomes(SERVER_ID(1), GUEST_CRASHED);
@@ -548,12 +529,10 @@ static void start__with_a_fault_of_the_server_fails_once_where_it_is(void **stat
     assert_int_equal(node_of(SERVER_ID(1)), 1);
     assert_int_equal(count_actions(SERVER_ID(1), "crash"), 1);
     assert_reported("it did not start again: guest_start fails");
-    close_cloud(state);
 }
 
-static void crash__restarts_three_times_within_an_hour(void **state)
+static void crash__restarts_three_times_within_an_hour(void)
 {
-    open_cloud(3, 1);
     for (uint32_t time = 1; time <= RESTART_TIMES_MAX; time++) {
         fake_guest_becomes(SERVER_ID(1), GUEST_CRASHED);
         pass(3);
@@ -565,12 +544,10 @@ static void crash__restarts_three_times_within_an_hour(void **state)
     pass(60);
     assert_state(SERVER_ID(1), "stopped", GUEST_CRASHED);
     assert_reported("not restarted any more");
-    close_cloud(state);
 }
 
-static void crash__no_restart_after_a_shutdown_or_an_opt_out(void **state)
+static void crash__no_restart_after_a_shutdown_or_an_opt_out(void)
 {
-    open_cloud(3, 1);
     add_server(SERVER_ID(2), opted_out);
     fake_guest_becomes(SERVER_ID(1), GUEST_OFF);
     fake_guest_becomes(SERVER_ID(2), GUEST_CRASHED);
@@ -582,7 +559,6 @@ static void crash__no_restart_after_a_shutdown_or_an_opt_out(void **state)
     assert_state(SERVER_ID(2), "stopped", GUEST_CRASHED);
     assert_compare(count_actions(SERVER_ID(1), "crash"), ==, 0);
     assert_compare(count_actions(SERVER_ID(2), "crash"), ==, 1);
-    close_cloud(state);
 }
 
 static void opted_in(Rs__NovaServer *s)
@@ -674,11 +650,10 @@ static void crash__a_paused_server_boots_when_its_guest_is_lost(void **state)
     }
 }
 
-static void crash__and_a_shutdown_count_also_while_the_node_is_stopped(void **state)
+static void crash__and_a_shutdown_count_also_while_the_node_is_stopped(void)
 {
     static const char *const ids[] = {SERVER_ID(1), SERVER_ID(2), SERVER_ID(3)};
 
-    open_cloud(3, 1);
     add_server(SERVER_ID(2), opted_out);
     add_server(SERVER_ID(3), on_host1);
     stop_node(1);
@@ -693,12 +668,10 @@ static void crash__and_a_shutdown_count_also_while_the_node_is_stopped(void **st
     assert_state(SERVER_ID(3), "active", GUEST_RUNNING);
     assert_compare(count_actions(SERVER_ID(2), "crash"), ==, 1);
     assert_compare(count_actions(SERVER_ID(3), "crash"), ==, 1);
-    close_cloud(state);
 }
 
-static void crash__of_a_resized_server_while_the_node_is_stopped(void **state)
+static void crash__of_a_resized_server_while_the_node_is_stopped(void)
 {
-    open_cloud(3, 1);
     run_job(SERVER_ID(1), RS__NOVA_JOB__NOVA_RESIZE, moves);
     uint32_t node = node_of(SERVER_ID(1));
     stop_node(node);
@@ -708,12 +681,10 @@ static void crash__of_a_resized_server_while_the_node_is_stopped(void **state)
     pass(10);
     assert_state(SERVER_ID(1), "resized", GUEST_RUNNING);
     assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->state, GUEST_RUNNING);
-    close_cloud(state);
 }
 
-static void crash__is_not_reported_while_the_next_host_starts_it(void **state)
+static void crash__is_not_reported_while_the_next_host_starts_it(void)
 {
-    open_cloud(3, 1);
     fake.broken = "host1";
     fake.start_s = 3;
     fake_guest_becomes(SERVER_ID(1), GUEST_CRASHED);
@@ -723,14 +694,12 @@ static void crash__is_not_reported_while_the_next_host_starts_it(void **state)
             assert_null(crash_obstacle(nova(), server(SERVER_ID(1)), NULL));
     }
     assert_runs_elsewhere();
-    close_cloud(state);
 }
 
 /* --- Outages of the whole cluster. --- */
 
-static void outage__of_the_store_strands_no_server(void **state)
+static void outage__of_the_store_strands_no_server(void)
 {
-    open_cloud(3, 1);
     isolate(STORE);
     pass(90);
     heal();
@@ -745,12 +714,10 @@ static void outage__of_the_store_strands_no_server(void **state)
         json_decref(report);
         pass(1);
     }
-    close_cloud(state);
 }
 
-static void shutdown__a_host_that_stays_off_is_replaced_within_a_minute(void **state)
+static void shutdown__a_host_that_stays_off_is_replaced_within_a_minute(void)
 {
-    open_cloud(3, 1);
     request(turn_on, (struct request){0});
     for (uint32_t n = 1; n <= 3; n++) {
         nodes[n].process->nova.life->halting = true;
@@ -768,7 +735,6 @@ static void shutdown__a_host_that_stays_off_is_replaced_within_a_minute(void **s
     pass(20);
     assert_int_not_equal(node_of(SERVER_ID(1)), 1);
     assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
-    close_cloud(state);
 }
 
 static bool is_host_up(const char *name)
@@ -805,35 +771,35 @@ int main(void)
         cmocka_unit_test(delete__completes_although_the_host_reports_trouble),
         cmocka_unit_test(detach__completes_and_the_guest_starts_without_them),
         cmocka_unit_test(detach__a_later_request_does_not_keep_the_guest),
-        cmocka_unit_test(restart__within_30_s_and_three_times_at_most),
+        CLOUD_CASE(restart__within_30_s_and_three_times_at_most),
         cmocka_unit_test(restart__also_when_the_next_host_fails_as_the_last_returns),
-        cmocka_unit_test(restart__also_when_the_new_host_fails_before_the_old_returns),
+        CLOUD_CASE(restart__also_when_the_new_host_fails_before_the_old_returns),
         cmocka_unit_test(restart__its_migration_ends_with_a_failure_or_a_deletion),
         cmocka_unit_test(restart__is_reported_when_it_fails_and_not_when_it_is_slow),
         cmocka_unit_test(restart__goes_on_to_a_host_that_can_start_it),
         cmocka_unit_test(restart__passes_over_a_host_whose_node_has_stopped),
         cmocka_unit_test(restart__a_second_try_keeps_the_group_and_fails_visibly),
-        cmocka_unit_test(restart__of_an_unfinished_build_rewrites_the_lease),
-        cmocka_unit_test(restart__keeps_groups_and_wishes),
-        cmocka_unit_test(restart__waits_for_room),
-        cmocka_unit_test(restart__an_affinity_group_needs_room_for_all),
+        CLOUD_CASE(restart__of_an_unfinished_build_rewrites_the_lease),
+        CLOUD_CASE(restart__keeps_groups_and_wishes),
+        CLOUD_CASE(restart__waits_for_room),
+        CLOUD_CASE(restart__an_affinity_group_needs_room_for_all),
         cmocka_unit_test(restart__not_when_half_of_the_hosts_fail),
         cmocka_unit_test(restart__whichever_end_of_a_migration_dies),
         cmocka_unit_test(start__goes_on_to_another_host),
         cmocka_unit_test(start__from_the_shelf_goes_on_to_another_host),
-        cmocka_unit_test(start__of_a_server_that_opted_out_fails_where_it_is),
+        CLOUD_CASE(start__of_a_server_that_opted_out_fails_where_it_is),
         cmocka_unit_test(start__on_the_only_host_is_reported_and_repeated),
-        cmocka_unit_test(start__outlasts_a_fault_of_all_hosts),
+        CLOUD_CASE(start__outlasts_a_fault_of_all_hosts),
         cmocka_unit_test(start__is_repeated_in_time_however_long_it_has_failed),
-        cmocka_unit_test(start__waits_until_its_host_is_no_longer_fenced),
-        cmocka_unit_test(start__with_a_fault_of_the_server_fails_once_where_it_is),
-        cmocka_unit_test(crash__restarts_three_times_within_an_hour),
-        cmocka_unit_test(crash__of_a_resized_server_while_the_node_is_stopped),
-        cmocka_unit_test(crash__is_not_reported_while_the_next_host_starts_it),
-        cmocka_unit_test(crash__no_restart_after_a_shutdown_or_an_opt_out),
-        cmocka_unit_test(crash__and_a_shutdown_count_also_while_the_node_is_stopped),
-        cmocka_unit_test(outage__of_the_store_strands_no_server),
-        cmocka_unit_test(shutdown__a_host_that_stays_off_is_replaced_within_a_minute),
+        CLOUD_CASE(start__waits_until_its_host_is_no_longer_fenced),
+        CLOUD_CASE(start__with_a_fault_of_the_server_fails_once_where_it_is),
+        CLOUD_CASE(crash__restarts_three_times_within_an_hour),
+        CLOUD_CASE(crash__of_a_resized_server_while_the_node_is_stopped),
+        CLOUD_CASE(crash__is_not_reported_while_the_next_host_starts_it),
+        CLOUD_CASE(crash__no_restart_after_a_shutdown_or_an_opt_out),
+        CLOUD_CASE(crash__and_a_shutdown_count_also_while_the_node_is_stopped),
+        CLOUD_CASE(outage__of_the_store_strands_no_server),
+        CLOUD_CASE(shutdown__a_host_that_stays_off_is_replaced_within_a_minute),
         cmocka_unit_test(crash__only_restarts_count_towards_the_limit),
         cmocka_unit_test(reach__names_a_halted_host_at_once),
         cmocka_unit_test(crash__a_paused_server_boots_when_its_guest_is_lost),

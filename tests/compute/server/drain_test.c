@@ -16,9 +16,8 @@ static void toggle_drain(void *arg)
     r->done = true;
 }
 
-static void drain__moves_what_it_can_and_is_undone(void **state)
+static void drain__moves_what_it_can_and_is_undone(void)
 {
-    open_cloud(3, 1);
     request(make_group, (struct request){.id = "affinity"});
     add_server(SERVER_ID(2), together);
     add_server(SERVER_ID(3), together);
@@ -37,7 +36,6 @@ static void drain__moves_what_it_can_and_is_undone(void **state)
     add_server(SERVER_ID(6), on_host1);
     pass(10);
     assert_int_equal(node_of(SERVER_ID(6)), 1);
-    close_cloud(state);
 }
 
 static void drain__gives_up_on_a_server_until_it_is_begun_anew(void **state)
@@ -59,9 +57,8 @@ static void drain__gives_up_on_a_server_until_it_is_begun_anew(void **state)
     close_cloud(state);
 }
 
-static void drain__goes_on_by_restarts_when_the_host_fails(void **state)
+static void drain__goes_on_by_restarts_when_the_host_fails(void)
 {
-    open_cloud(3, 1);
     isolate(1);
     request(toggle_drain, (struct request){0});
     pass(30);
@@ -69,19 +66,16 @@ static void drain__goes_on_by_restarts_when_the_host_fails(void **state)
     assert_reported("\"moving\": true, \"blocked\": []");
     pass(10);
     assert_reported("\"total\": 1, \"left\": 0");
-    close_cloud(state);
 }
 
-static void drain__an_emptied_host_gives_up_its_routers_when_it_stops(void **state)
+static void drain__an_emptied_host_gives_up_its_routers_when_it_stops(void)
 {
-    open_cloud(3, 1);
     request(toggle_drain, (struct request){0});
     pass(20);
     stop_node(1);
     assert_true(!is_open(1) && host_gate_is_closed(&nova()->rest.mirror, "host1"));
     start_node(1);
     pass_connected(10);
-    close_cloud(state);
 }
 
 /* --- Reboots. --- */
@@ -99,9 +93,8 @@ static void leave(uint32_t n)
     }
 }
 
-static void leave__moves_running_servers_and_ends_with_the_next_start(void **state)
+static void leave__moves_running_servers_and_ends_with_the_next_start(void)
 {
-    open_cloud(3, 1);
     add_server(SERVER_ID(2), on_host1);
     add_server(SERVER_ID(3), on_host1);
     request(ask, (struct request){.id = SERVER_ID(3), .job = RS__NOVA_JOB__NOVA_STOP});
@@ -115,30 +108,25 @@ static void leave__moves_running_servers_and_ends_with_the_next_start(void **sta
     pass(20);
     assert_int_equal(node_of(SERVER_ID(4)), 1);
     assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->boots, 1);
-    close_cloud(state);
 }
 
-static void leave__gives_up_when_all_hosts_leave(void **state)
+static void leave__gives_up_when_all_hosts_leave(void)
 {
-    open_cloud(3, 1);
     nova_host_leave(host_nova(2));
     nova_host_leave(host_nova(3));
     pass(2);
     leave(1);
     assert_int_equal(node_of(SERVER_ID(1)), 1);
-    close_cloud(state);
 }
 
-static void leave__gives_up_when_the_others_go_off_during_a_migration(void **state)
+static void leave__gives_up_when_the_others_go_off_during_a_migration(void)
 {
-    open_cloud(3, 1);
     fake.slow = true;
     nova_host_leave(host_nova(1));
     pass(4);
     assert_int_equal(server(SERVER_ID(1))->job, RS__NOVA_JOB__NOVA_MIGRATE_LIVE);
     isolate(1);
     leave(1);
-    close_cloud(state);
 }
 
 static int spread_result;
@@ -167,11 +155,10 @@ static uint32_t spread(void)
     return moves;
 }
 
-static void spread__evens_out_the_hosts_with_the_fewest_moves(void **state)
+static void spread__evens_out_the_hosts_with_the_fewest_moves(void)
 {
     static const char *const ids[] = {SERVER_ID(2), SERVER_ID(3), SERVER_ID(4), SERVER_ID(5), SERVER_ID(6)};
 
-    open_cloud(3, 1);
     edit_host("host2", toggle_disabled);
     edit_host("host3", toggle_disabled);
     for (size_t i = 0; i < REST_COUNT(ids); i++)
@@ -183,20 +170,19 @@ static void spread__evens_out_the_hosts_with_the_fewest_moves(void **state)
     for (uint32_t n = 1; n <= 3; n++)
         assert_int_equal(used_by(nodes[n].name), 2 * flavor.ram);
     assert_int_equal(spread(), 0);
-    close_cloud(state);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(drain__moves_what_it_can_and_is_undone),
+        CLOUD_CASE(drain__moves_what_it_can_and_is_undone),
         cmocka_unit_test(drain__gives_up_on_a_server_until_it_is_begun_anew),
-        cmocka_unit_test(drain__goes_on_by_restarts_when_the_host_fails),
-        cmocka_unit_test(drain__an_emptied_host_gives_up_its_routers_when_it_stops),
-        cmocka_unit_test(leave__moves_running_servers_and_ends_with_the_next_start),
-        cmocka_unit_test(leave__gives_up_when_all_hosts_leave),
-        cmocka_unit_test(leave__gives_up_when_the_others_go_off_during_a_migration),
-        cmocka_unit_test(spread__evens_out_the_hosts_with_the_fewest_moves),
+        CLOUD_CASE(drain__goes_on_by_restarts_when_the_host_fails),
+        CLOUD_CASE(drain__an_emptied_host_gives_up_its_routers_when_it_stops),
+        CLOUD_CASE(leave__moves_running_servers_and_ends_with_the_next_start),
+        CLOUD_CASE(leave__gives_up_when_all_hosts_leave),
+        CLOUD_CASE(leave__gives_up_when_the_others_go_off_during_a_migration),
+        CLOUD_CASE(spread__evens_out_the_hosts_with_the_fewest_moves),
     };
 
     log_set_level(LOG_ERROR);

@@ -93,9 +93,8 @@ static void fence__not_a_host_that_returns_within_a_lease_of_the_others(void **s
     }
 }
 
-static void fence__a_host_that_stays_off_after_a_power_cut(void **state)
+static void fence__a_host_that_stays_off_after_a_power_cut(void)
 {
-    open_cloud(3, 1);
     isolate(1);
     for (uint32_t n = 1; n <= 3; n++)
         crash_node(n);
@@ -105,7 +104,6 @@ static void fence__a_host_that_stays_off_after_a_power_cut(void **state)
     assert_false(is_fenced(1));
     pass(10);
     assert_true(is_fenced(1));
-    close_cloud(state);
 }
 
 static void fence__a_power_cut_after_an_orderly_restart(void **state)
@@ -132,9 +130,8 @@ static void fence__a_power_cut_after_an_orderly_restart(void **state)
 }
 
 /* pass() fails if the host counts as fenced while its gate is open. */
-static void fence__a_long_promise_outlasts_the_witness(void **state)
+static void fence__a_long_promise_outlasts_the_witness(void)
 {
-    open_cloud(3, 1);
     pass(LEASE_STOPPED_S);
     cut(1, STORE);
     stop_node(1);
@@ -145,7 +142,6 @@ static void fence__a_long_promise_outlasts_the_witness(void **state)
     pass_connected(LEASE_STOPPED_S - 30);
     pass(60);
     assert_true(is_fenced(1));
-    close_cloud(state);
 }
 
 static void rewrite_lease_task(void *arg)
@@ -174,9 +170,8 @@ static void rewrite_lease(uint32_t n, int times)
     pass(LEASE_RENEW_S + 1);
 }
 
-static void fence__a_long_promise_outlasts_writes_behind_an_open_gate(void **state)
+static void fence__a_long_promise_outlasts_writes_behind_an_open_gate(void)
 {
-    open_cloud(3, 1);
     pass(LEASE_STOPPED_S);
     cut(1, STORE);
     stop_node(1);
@@ -189,7 +184,6 @@ static void fence__a_long_promise_outlasts_writes_behind_an_open_gate(void **sta
     pass_connected(LEASE_STOPPED_S - 70);
     pass(90);
     assert_true(is_fenced(1));
-    close_cloud(state);
 }
 
 /* The host names a returned witness by two writes in a row, and the witness must count both. */
@@ -214,9 +208,8 @@ static void fence__soon_after_a_witness_has_inherited_a_long_promise(void **stat
 }
 
 /* Each restart of a witness within five minutes of the last would otherwise inherit the promise anew. */
-static void fence__a_long_promise_ends_when_its_host_is_back(void **state)
+static void fence__a_long_promise_ends_when_its_host_is_back(void)
 {
-    open_cloud(3, 1);
     cut(1, STORE);
     stop_node(1);
     heal();
@@ -229,12 +222,10 @@ static void fence__a_long_promise_ends_when_its_host_is_back(void **state)
     }
     pass(LEASE_BOOT_S + 10);
     assert_true(is_fenced(1));
-    close_cloud(state);
 }
 
-static void fence__a_start_may_take_five_minutes(void **state)
+static void fence__a_start_may_take_five_minutes(void)
 {
-    open_cloud(3, 1);
     crash_node(1);
     start_slowly(1);
     pass_connected(LEASE_STOPPED_S - 30);
@@ -244,7 +235,6 @@ static void fence__a_start_may_take_five_minutes(void **state)
     start_slowly(1);
     pass(LEASE_STOPPED_S + 5);
     assert_true(is_fenced(1));
-    close_cloud(state);
 }
 
 static void fence__not_for_restarts_while_the_store_is_down(void **state)
@@ -266,9 +256,8 @@ static void fence__not_for_restarts_while_the_store_is_down(void **state)
     }
 }
 
-static void fence__a_crash_loop_until_a_process_lasts(void **state)
+static void fence__a_crash_loop_until_a_process_lasts(void)
 {
-    open_cloud(3, 1);
     pass(LEASE_STABLE_S);
     for (int crash = 0; crash <= LEASE_CRASHES_MAX; crash++) {
         pass_connected(5);
@@ -283,12 +272,10 @@ static void fence__a_crash_loop_until_a_process_lasts(void **state)
     assert_true(is_fenced(1));
     pass(LEASE_STABLE_S + 2);
     pass_connected(30);
-    close_cloud(state);
 }
 
-static void fence__stays_until_the_host_has_cleaned_up(void **state)
+static void fence__stays_until_the_host_has_cleaned_up(void)
 {
-    open_cloud(3, 1);
     isolate(1);
     pass(30);
     fake.links_stay = true;
@@ -297,12 +284,10 @@ static void fence__stays_until_the_host_has_cleaned_up(void **state)
     fake.links_stay = false;
     pass(2);
     pass_connected(10);
-    close_cloud(state);
 }
 
-static void fence__a_host_that_stops_with_its_guests_closes_its_gate(void **state)
+static void fence__a_host_that_stops_with_its_guests_closes_its_gate(void)
 {
-    open_cloud(3, 1);
     nodes[2].process->nova.host.keep = false;
     stop_node(2);
     assert_true(!is_open(2) && host_gate_is_closed(&nova()->rest.mirror, "host2"));
@@ -310,24 +295,20 @@ static void fence__a_host_that_stops_with_its_guests_closes_its_gate(void **stat
     pass(2);
     pass_connected(30);
     assert_false(host_gate_is_closed(&nova()->rest.mirror, "host2"));
-    close_cloud(state);
 }
 
 /* A node that has lost its compute role answers a plea with -ENOSYS. */
-static void fence__a_witness_without_the_call_does_not_vouch(void **state)
+static void fence__a_witness_without_the_call_does_not_vouch(void)
 {
-    open_cloud(3, 1);
     cut(1, STORE);
     for (uint32_t n = 2; n <= 3; n++)
         nodes[n].rpc->methods[METHOD_HOST_VOUCH].handler = NULL;
     pass(LEASE_S + 10);
     assert_true(is_fenced(1) && !is_open(1));
-    close_cloud(state);
 }
 
-static void fence__not_for_an_outage_of_the_store(void **state)
+static void fence__not_for_an_outage_of_the_store(void)
 {
-    open_cloud(3, 1);
     isolate(STORE);
     pass_connected(120);
     stop_node(3);
@@ -337,12 +318,10 @@ static void fence__not_for_an_outage_of_the_store(void **state)
     pass_connected(60);
     cut(1, STORE);
     pass_connected(120);
-    close_cloud(state);
 }
 
-static void fence__a_stopped_node_has_five_minutes(void **state)
+static void fence__a_stopped_node_has_five_minutes(void)
 {
-    open_cloud(3, 1);
     stop_node(1);
     pass_connected(LEASE_STOPPED_S - 10);
     start_node(1);
@@ -354,19 +333,16 @@ static void fence__a_stopped_node_has_five_minutes(void **state)
     start_node(1);
     pass(2);
     pass_connected(30);
-    close_cloud(state);
 }
 
-static void fence__a_start_that_fails_keeps_the_lease_of_a_stop(void **state)
+static void fence__a_start_that_fails_keeps_the_lease_of_a_stop(void)
 {
-    open_cloud(3, 1);
     stop_node(1);
     fake.hypervisor_failure = -E_UNAVAILABLE;
     start_node(1);
     pass_connected(LEASE_STOPPED_S - 10);
     pass(LEASE_S);
     assert_true(is_fenced(1));
-    close_cloud(state);
 }
 
 static void fence__not_a_host_that_was_forced_down_before_it_had_a_lease(void **state)
@@ -388,26 +364,22 @@ static void fence__never_with_fewer_than_three_hosts(void **state)
     }
 }
 
-static void fence__not_by_a_lease_that_an_older_release_left(void **state)
+static void fence__not_by_a_lease_that_an_older_release_left(void)
 {
-    open_cloud(3, 1);
     isolate(1);
     edit_host("host1", started_by_0_2);
     pass(100);
     assert_false(is_fenced(1));
-    close_cloud(state);
 }
 
-static void fence__not_the_last_host_when_its_witness_stops(void **state)
+static void fence__not_the_last_host_when_its_witness_stops(void)
 {
-    open_cloud(3, 1);
     isolate(2);
     pass(30);
     stop_node(3);
     isolate(STORE);
     pass(60);
     assert_true(is_open(1));
-    close_cloud(state);
 }
 
 /* As host1's network agent sees it, whose last probe was answered so long ago. */
@@ -438,9 +410,8 @@ static void fence__routers_without_a_node_wait_for_the_gate(void **state)
     close_cloud(state);
 }
 
-static void evacuate__waits_for_the_fence_of_a_host_that_is_forced_down(void **state)
+static void evacuate__waits_for_the_fence_of_a_host_that_is_forced_down(void)
 {
-    open_cloud(3, 1);
     edit_host("host1", forced_down);
     request(ask, (struct request){.id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_EVACUATE, .edit = moves});
     pass(10);
@@ -450,7 +421,6 @@ static void evacuate__waits_for_the_fence_of_a_host_that_is_forced_down(void **s
     pass(20);
     assert_string_not_equal(server(SERVER_ID(1))->host, "host1");
     assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
-    close_cloud(state);
 }
 
 static void disabled(Rs__NovaHost *host)
@@ -500,9 +470,8 @@ static void return_fenced(void)
     assert_true(is_fenced(1));
 }
 
-static void fenced__a_job_keeps_its_tries(void **state)
+static void fenced__a_job_keeps_its_tries(void)
 {
-    open_cloud(3, 1);
     isolate(1);
     pass(30);
     request(ask, (struct request){.id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_START});
@@ -516,12 +485,10 @@ static void fenced__a_job_keeps_its_tries(void **state)
     assert_string_equal(server(SERVER_ID(1))->host, "host1");
     assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->boots, 2);
     assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
-    close_cloud(state);
 }
 
-static void fenced__neither_a_build_nor_a_detach_boots_a_guest(void **state)
+static void fenced__neither_a_build_nor_a_detach_boots_a_guest(void)
 {
-    open_cloud(3, 1);
     isolate(1);
     request(create, (struct request){.id = SERVER_ID(2), .edit = on_host1});
     pass(30);
@@ -535,7 +502,6 @@ static void fenced__neither_a_build_nor_a_detach_boots_a_guest(void **state)
     pass(5);
     assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
     assert_state(SERVER_ID(2), "active", GUEST_RUNNING);
-    close_cloud(state);
 }
 
 int main(void)
@@ -544,30 +510,30 @@ int main(void)
         cmocka_unit_test(fence__holds_under_random_partitions),
         cmocka_unit_test(fence__holds_when_nodes_restart_in_partitions),
         cmocka_unit_test(fence__not_a_host_that_returns_within_a_lease_of_the_others),
-        cmocka_unit_test(fence__a_host_that_stays_off_after_a_power_cut),
+        CLOUD_CASE(fence__a_host_that_stays_off_after_a_power_cut),
         cmocka_unit_test(fence__a_power_cut_after_an_orderly_restart),
-        cmocka_unit_test(fence__a_long_promise_outlasts_the_witness),
-        cmocka_unit_test(fence__a_long_promise_outlasts_writes_behind_an_open_gate),
+        CLOUD_CASE(fence__a_long_promise_outlasts_the_witness),
+        CLOUD_CASE(fence__a_long_promise_outlasts_writes_behind_an_open_gate),
         cmocka_unit_test(fence__soon_after_a_witness_has_inherited_a_long_promise),
-        cmocka_unit_test(fence__a_long_promise_ends_when_its_host_is_back),
-        cmocka_unit_test(fence__a_start_may_take_five_minutes),
+        CLOUD_CASE(fence__a_long_promise_ends_when_its_host_is_back),
+        CLOUD_CASE(fence__a_start_may_take_five_minutes),
         cmocka_unit_test(fence__not_for_restarts_while_the_store_is_down),
-        cmocka_unit_test(fence__a_crash_loop_until_a_process_lasts),
-        cmocka_unit_test(fence__stays_until_the_host_has_cleaned_up),
-        cmocka_unit_test(fence__a_host_that_stops_with_its_guests_closes_its_gate),
-        cmocka_unit_test(fence__a_witness_without_the_call_does_not_vouch),
-        cmocka_unit_test(fence__not_for_an_outage_of_the_store),
-        cmocka_unit_test(fence__a_stopped_node_has_five_minutes),
-        cmocka_unit_test(fence__a_start_that_fails_keeps_the_lease_of_a_stop),
+        CLOUD_CASE(fence__a_crash_loop_until_a_process_lasts),
+        CLOUD_CASE(fence__stays_until_the_host_has_cleaned_up),
+        CLOUD_CASE(fence__a_host_that_stops_with_its_guests_closes_its_gate),
+        CLOUD_CASE(fence__a_witness_without_the_call_does_not_vouch),
+        CLOUD_CASE(fence__not_for_an_outage_of_the_store),
+        CLOUD_CASE(fence__a_stopped_node_has_five_minutes),
+        CLOUD_CASE(fence__a_start_that_fails_keeps_the_lease_of_a_stop),
         cmocka_unit_test(fence__not_a_host_that_was_forced_down_before_it_had_a_lease),
         cmocka_unit_test(fence__never_with_fewer_than_three_hosts),
-        cmocka_unit_test(fence__not_by_a_lease_that_an_older_release_left),
-        cmocka_unit_test(fence__not_the_last_host_when_its_witness_stops),
+        CLOUD_CASE(fence__not_by_a_lease_that_an_older_release_left),
+        CLOUD_CASE(fence__not_the_last_host_when_its_witness_stops),
         cmocka_unit_test(fence__routers_without_a_node_wait_for_the_gate),
         cmocka_unit_test(evacuate__waits_for_a_stopped_node_only_if_no_other_fits),
-        cmocka_unit_test(fenced__a_job_keeps_its_tries),
-        cmocka_unit_test(fenced__neither_a_build_nor_a_detach_boots_a_guest),
-        cmocka_unit_test(evacuate__waits_for_the_fence_of_a_host_that_is_forced_down),
+        CLOUD_CASE(fenced__a_job_keeps_its_tries),
+        CLOUD_CASE(fenced__neither_a_build_nor_a_detach_boots_a_guest),
+        CLOUD_CASE(evacuate__waits_for_the_fence_of_a_host_that_is_forced_down),
     };
 
     log_set_level(LOG_ERROR);

@@ -9,10 +9,8 @@
 
 /* --- From nothing to nothing. --- */
 
-static void build__runs_with_all_that_it_has(void **state)
+static void build__runs_with_all_that_it_has(void)
 {
-    (void)state;
-    prepare();
     request(create, (struct request) { .id = SERVER_ID(1) });
     settle(SERVER_ID(1));
     assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
@@ -29,7 +27,6 @@ static void build__runs_with_all_that_it_has(void **state)
     request(ask, (struct request) { .id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_DELETE });
     settle(SERVER_ID(1));
     assert_nothing_left();
-    close_world();
 }
 
 static void put_firmware(void *arg)
@@ -44,24 +41,19 @@ static void expect_no_firmware(void *arg)
     ((struct request *)arg)->made = ((struct request *)arg)->done = true;
 }
 
-static void delete__takes_the_firmware_state_along(void **state)
+static void delete__takes_the_firmware_state_along(void)
 {
-    (void)state;
-    prepare();
     request(create, (struct request) { .id = SERVER_ID(1) });
     settle(SERVER_ID(1));
     request(put_firmware, (struct request) { 0 });
     request(ask, (struct request) { .id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_DELETE });
     settle(SERVER_ID(1));
     request(expect_no_firmware, (struct request) { 0 });
-    close_world();
 }
 
 /* The same volume, with what is in the image. */
-static void rebuild__fills_the_volume_it_boots_from(void **state)
+static void rebuild__fills_the_volume_it_boots_from(void)
 {
-    (void)state;
-    prepare();
     request(create, (struct request) { .id = SERVER_ID(1) });
     settle(SERVER_ID(1));
     request(ask, (struct request) { .id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_REBUILD, .edit = other_image_of_volume });
@@ -78,13 +70,10 @@ static void rebuild__fills_the_volume_it_boots_from(void **state)
     request(ask, (struct request) { .id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_DELETE });
     settle(SERVER_ID(1));
     assert_nothing_left();
-    close_world();
 }
 
-static void shelve__what_cannot_come_back_stays(void **state)
+static void shelve__what_cannot_come_back_stays(void)
 {
-    (void)state;
-    prepare();
     request(create, (struct request) { .id = SERVER_ID(1) });
     settle(SERVER_ID(1));
     request(ask, (struct request) { .id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_SHELVE });
@@ -100,7 +89,6 @@ static void shelve__what_cannot_come_back_stays(void **state)
     request(ask, (struct request) { .id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_UNSHELVE });
     settle(SERVER_ID(1));
     assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
-    close_world();
 }
 
 /* --- Two hosts. --- */
@@ -109,12 +97,10 @@ static void plain(Rs__NovaServer *s) { (void)s; }
 
 static const char *host_of(const char *id) { return server(id)->host; }
 
-static void moves__between_hosts(void **state)
+static void moves__between_hosts(void)
 {
     char first[32];
 
-    (void)state;
-    prepare();
     world.second = start("host2", world.process->control);
     request(create, (struct request) { .id = SERVER_ID(1) });
     settle(SERVER_ID(1));
@@ -155,7 +141,6 @@ static void moves__between_hosts(void **state)
     request(ask, (struct request) { .id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_DELETE });
     settle(SERVER_ID(1));
     assert_nothing_left();
-    close_world();
 }
 
 /* What an admin wants of the migration of a server; 'job' says it. */
@@ -184,7 +169,7 @@ static const Rs__NovaMigration *migration(void)
     return MIGRATION_OF(mirror_get(&world.process->nova.rest.mirror, MIGRATION, SERVER_ID(1) "/migration"));
 }
 
-static void moves__as_admins_want(void **state)
+static void moves__as_admins_want(void)
 {
     static const struct { Rs__NovaWish before, then; bool goes; const char *status; } cases[] = {
         { RS__NOVA_WISH__NOVA_GO_ON, RS__NOVA_WISH__NOVA_ABORT, false, "cancelled" },
@@ -193,8 +178,6 @@ static void moves__as_admins_want(void **state)
     };
     char first[32];
 
-    (void)state;
-    prepare();
     world.second = start("host2", world.process->control);
     fake.slow = true;
     request(create, (struct request) { .id = SERVER_ID(1) });
@@ -215,13 +198,10 @@ static void moves__as_admins_want(void **state)
         assert_int_equal(strcmp(host_of(SERVER_ID(1)), first) != 0, cases[i].goes);
         assert_int_equal(used_by("host1") + used_by("host2"), 512);
     }
-    close_world();
 }
 
-static void moves__not_after_the_source_lost_power(void **state)
+static void moves__not_after_the_source_lost_power(void)
 {
-    (void)state;
-    prepare();
     fake.slow = true;
     request(create, (struct request) { .id = SERVER_ID(1) });
     settle(SERVER_ID(1));
@@ -239,15 +219,12 @@ static void moves__not_after_the_source_lost_power(void **state)
     assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
     assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->boots, 2);
     assert_int_equal(used_by("host2"), 0);
-    close_world();
 }
 
-static void build__another_host_tries(void **state)
+static void build__another_host_tries(void)
 {
     static const char *const ids[] = { SERVER_ID(1), SERVER_ID(2), SERVER_ID(3), SERVER_ID(4) };
 
-    (void)state;
-    prepare();
     world.second = start("host2", world.process->control);
     fake.broken = "host1";
     for (int i = 0; i < 4; i++) {
@@ -263,7 +240,6 @@ static void build__another_host_tries(void **state)
     request(create, (struct request) { .id = SERVER_ID(5), .edit = plain });
     settle(SERVER_ID(5));
     assert_string_equal(host_of(SERVER_ID(5)), "host1");
-    close_world();
 }
 
 static void host_ends(void *arg)
@@ -272,10 +248,8 @@ static void host_ends(void *arg)
     nova_host_stop(&world.process->nova);
 }
 
-static void evacuate__from_a_host_that_is_gone(void **state)
+static void evacuate__from_a_host_that_is_gone(void)
 {
-    (void)state;
-    prepare();
     request(create, (struct request) { .id = SERVER_ID(1) });
     settle(SERVER_ID(1));
     world.second = start("host2", world.process->control);
@@ -287,13 +261,10 @@ static void evacuate__from_a_host_that_is_gone(void **state)
     assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
     assert_string_equal(host_of(SERVER_ID(1)), "host2");
     assert_int_equal(used_by("host1"), 0);
-    close_world();
 }
 
-static void evacuate__does_not_wake_what_a_migration_left(void **state)
+static void evacuate__does_not_wake_what_a_migration_left(void)
 {
-    (void)state;
-    prepare();
     request(create, (struct request) { .id = SERVER_ID(1) });
     settle(SERVER_ID(1));
     world.second = start("host2", world.process->control);
@@ -305,7 +276,6 @@ static void evacuate__does_not_wake_what_a_migration_left(void **state)
     settle(SERVER_ID(1));
     assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
     assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->boots, 2);
-    close_world();
 }
 
 static void build__deleted_on_the_way(void **state)
@@ -323,10 +293,8 @@ static void build__deleted_on_the_way(void **state)
     }
 }
 
-static void build__what_cannot_be_is_an_error(void **state)
+static void build__what_cannot_be_is_an_error(void)
 {
-    (void)state;
-    prepare();
     fake.fails = -EINVAL;
     fake.fails_in = "disk_create";
     request(create, (struct request) { .id = SERVER_ID(1) });
@@ -340,18 +308,15 @@ static void build__what_cannot_be_is_an_error(void **state)
     request(create, (struct request) { .id = SERVER_ID(2) });
     settle(SERVER_ID(2));
     assert_state(SERVER_ID(2), "active", GUEST_RUNNING);
-    close_world();
 }
 
 /* --- Hosts. --- */
 
-static void schedule__never_promises_twice(void **state)
+static void schedule__never_promises_twice(void)
 {
     char ids[10][UUID_TEXT_MAX];
     int  active = 0;
 
-    (void)state;
-    prepare();
     flavor.ram = 1000;   /* Four fit. */
     for (int i = 0; i < 10; i++) {
         snprintf(ids[i], sizeof ids[i], "00000000-0000-4000-8000-00000000000%d", i);
@@ -371,12 +336,11 @@ static void schedule__never_promises_twice(void **state)
         assert_null(server(ids[i]));
     }
     assert_int_equal(used_by("host1"), 0);
-    close_world();
 }
 
 /* --- Jobs of a server that runs. --- */
 
-static void jobs__change_what_clients_see(void **state)
+static void jobs__change_what_clients_see(void)
 {
     static const struct { Rs__NovaJob job; const char *vm_state; int power; enum guest_state guest; } steps[] = {
         { RS__NOVA_JOB__NOVA_STOP, "stopped", 4, GUEST_OFF }, { RS__NOVA_JOB__NOVA_START, "active", 1, GUEST_RUNNING },
@@ -385,8 +349,6 @@ static void jobs__change_what_clients_see(void **state)
         { RS__NOVA_JOB__NOVA_REBOOT, "active", 1, GUEST_RUNNING },
     };
 
-    (void)state;
-    prepare();
     request(create, (struct request) { .id = SERVER_ID(1) });
     settle(SERVER_ID(1));
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
@@ -395,15 +357,12 @@ static void jobs__change_what_clients_see(void **state)
         assert_state(SERVER_ID(1), steps[i].vm_state, steps[i].power);
         assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->state, steps[i].guest);
     }
-    close_world();
 }
 
-static void resume__boots_a_guest_whose_memory_is_lost(void **state)
+static void resume__boots_a_guest_whose_memory_is_lost(void)
 {
     static const enum guest_state found[] = { GUEST_SAVED, GUEST_OFF, GUEST_CRASHED, GUEST_NONE };
 
-    (void)state;
-    prepare();
     request(create, (struct request) { .id = SERVER_ID(1) });
     settle(SERVER_ID(1));
     for (size_t i = 0; i < sizeof found / sizeof found[0]; i++) {
@@ -416,15 +375,12 @@ static void resume__boots_a_guest_whose_memory_is_lost(void **state)
         assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->state, GUEST_RUNNING);
         assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->boots, 1 + i);
     }
-    close_world();
 }
 
 static void last_leaves(Rs__NovaServer *s) { s->disks[s->n_disks - 1]->state = RS__NOVA_PART_STATE__NOVA_LEAVING; }
 
-static void parts__may_leave_while_they_come(void **state)
+static void parts__may_leave_while_they_come(void)
 {
-    (void)state;
-    prepare();
     request(create, (struct request) { .id = SERVER_ID(1) });
     settle(SERVER_ID(1));
     request(ask, (struct request) { .id = SERVER_ID(1), .edit = leaves });
@@ -436,13 +392,10 @@ static void parts__may_leave_while_they_come(void **state)
     assert_int_equal(server(SERVER_ID(1))->n_disks, 2);
     assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->exports, 2);
     assert_string_equal(fake_find(FAKE_VOLUME, VOLUME_ID)->status, "available");
-    close_world();
 }
 
-static void parts__come_and_go(void **state)
+static void parts__come_and_go(void)
 {
-    (void)state;
-    prepare();
     request(create, (struct request) { .id = SERVER_ID(1) });
     settle(SERVER_ID(1));
     fake.deaf = true;   /* The guest holds on: the volume stays in use. */
@@ -456,7 +409,6 @@ static void parts__come_and_go(void **state)
     assert_int_equal(server(SERVER_ID(1))->n_disks, 2);
     assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->exports, 2);
     assert_string_equal(fake_find(FAKE_VOLUME, VOLUME_ID)->status, "available");
-    close_world();
 }
 
 static void another_volume(Rs__NovaServer *s)
@@ -474,12 +426,10 @@ static void another_volume(Rs__NovaServer *s)
 }
 
 /* Nobody else gets a volume while the server that it was given to is on the shelf. */
-static void parts__volumes_are_taken_on_the_shelf(void **state)
+static void parts__volumes_are_taken_on_the_shelf(void)
 {
     const struct fake_thing *volume;
 
-    (void)state;
-    prepare();
     snprintf(fake_add(FAKE_VOLUME, "55555555-0000-4000-8000-000000000000")->status, sizeof volume->status, "available");
     request(create, (struct request) { .id = SERVER_ID(1) });
     settle(SERVER_ID(1));
@@ -493,13 +443,10 @@ static void parts__volumes_are_taken_on_the_shelf(void **state)
     request(ask, (struct request) { .id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_UNSHELVE });
     settle(SERVER_ID(1));
     assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->exports, 4);
-    close_world();
 }
 
-static void guests__change_by_themselves(void **state)
+static void guests__change_by_themselves(void)
 {
-    (void)state;
-    prepare();
     request(create, (struct request) { .id = SERVER_ID(1) });
     settle(SERVER_ID(1));
     fake_find(FAKE_GUEST, SERVER_ID(1))->state = GUEST_PAUSED;   /* And nobody tells. */
@@ -514,15 +461,12 @@ static void guests__change_by_themselves(void **state)
     fake_guest_becomes(SERVER_ID(1), GUEST_OFF);
     sim_run_until(&world.sim, world.sim.now + 5 * NS_PER_S);
     assert_state(SERVER_ID(1), "stopped", GUEST_OFF);
-    close_world();
 }
 
-static void build__that_hangs_is_a_stalled_job(void **state)
+static void build__that_hangs_is_a_stalled_job(void)
 {
     struct stalled_job job;
 
-    (void)state;
-    prepare();
     fake.hangs_in = "disk_create";
     request(create, (struct request) { .id = SERVER_ID(1) });
     sim_run_until(&world.sim, world.sim.now + (PROGRESS_STALLED_S + 60) * NS_PER_S);
@@ -532,7 +476,6 @@ static void build__that_hangs_is_a_stalled_job(void **state)
     fake.hangs_in = NULL;
     settle(SERVER_ID(1));
     assert_int_equal(progress_list_stalled(&world.process->env.env, 0, &job, 1), 0);
-    close_world();
 }
 
 /* --- Requests that do not wait for each other. --- */
@@ -640,10 +583,8 @@ static void delete_failed_server_and_new_volume(void)
     }
 }
 
-static void build__that_fails_gives_its_volumes_back(void **state)
+static void build__that_fails_gives_its_volumes_back(void)
 {
-    (void)state;
-    prepare();
     fake.fails = -EINVAL;
     fake.fails_in = "guest_start";
     request(create, (struct request) { .id = SERVER_ID(1) });
@@ -652,7 +593,6 @@ static void build__that_fails_gives_its_volumes_back(void **state)
     assert_string_equal(fake_find(FAKE_VOLUME, VOLUME_ID)->status, "available");
     delete_failed_server_and_new_volume();
     assert_nothing_left();
-    close_world();
 }
 
 static void doom(Rs__NovaServer *s) { s->disks[1]->delete_on_termination = true; }
@@ -732,38 +672,47 @@ static void growth__that_fails_is_known_after_a_restart(void **state)
     close_world();
 }
 
+/* Runs a case that takes no argument, after prepare(). */
+static void run_prepared(void **test)
+{
+    prepare();
+    ((void (*)(void)) * test)();
+    close_world();
+}
+#define PREPARED_CASE(test) ((struct CMUnitTest){#test, run_prepared, NULL, NULL, (void *)(test)})
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(build__that_hangs_is_a_stalled_job),
-        cmocka_unit_test(delete__takes_the_firmware_state_along),
-        cmocka_unit_test(build__runs_with_all_that_it_has),
-        cmocka_unit_test(rebuild__fills_the_volume_it_boots_from),
-        cmocka_unit_test(shelve__what_cannot_come_back_stays),
-        cmocka_unit_test(moves__not_after_the_source_lost_power),
-        cmocka_unit_test(build__another_host_tries),
-        cmocka_unit_test(moves__between_hosts),
-        cmocka_unit_test(moves__as_admins_want),
-        cmocka_unit_test(evacuate__from_a_host_that_is_gone),
-        cmocka_unit_test(evacuate__does_not_wake_what_a_migration_left),
+        PREPARED_CASE(build__that_hangs_is_a_stalled_job),
+        PREPARED_CASE(delete__takes_the_firmware_state_along),
+        PREPARED_CASE(build__runs_with_all_that_it_has),
+        PREPARED_CASE(rebuild__fills_the_volume_it_boots_from),
+        PREPARED_CASE(shelve__what_cannot_come_back_stays),
+        PREPARED_CASE(moves__not_after_the_source_lost_power),
+        PREPARED_CASE(build__another_host_tries),
+        PREPARED_CASE(moves__between_hosts),
+        PREPARED_CASE(moves__as_admins_want),
+        PREPARED_CASE(evacuate__from_a_host_that_is_gone),
+        PREPARED_CASE(evacuate__does_not_wake_what_a_migration_left),
         cmocka_unit_test(build__deleted_on_the_way),
-        cmocka_unit_test(build__what_cannot_be_is_an_error),
-        cmocka_unit_test(schedule__never_promises_twice),
-        cmocka_unit_test(jobs__change_what_clients_see),
-        cmocka_unit_test(resume__boots_a_guest_whose_memory_is_lost),
-        cmocka_unit_test(parts__come_and_go),
-        cmocka_unit_test(parts__may_leave_while_they_come),
-        cmocka_unit_test(parts__volumes_are_taken_on_the_shelf),
+        PREPARED_CASE(build__what_cannot_be_is_an_error),
+        PREPARED_CASE(schedule__never_promises_twice),
+        PREPARED_CASE(jobs__change_what_clients_see),
+        PREPARED_CASE(resume__boots_a_guest_whose_memory_is_lost),
+        PREPARED_CASE(parts__come_and_go),
+        PREPARED_CASE(parts__may_leave_while_they_come),
+        PREPARED_CASE(parts__volumes_are_taken_on_the_shelf),
         cmocka_unit_test(waits__end_with_a_stop_a_hard_reboot_or_a_delete),
         cmocka_unit_test(delete__ends_a_live_migration),
         cmocka_unit_test(parts__are_not_lost_behind_a_job),
         cmocka_unit_test(delete__spares_a_volume_that_is_being_detached),
-        cmocka_unit_test(build__that_fails_gives_its_volumes_back),
+        PREPARED_CASE(build__that_fails_gives_its_volumes_back),
         cmocka_unit_test(build__that_fails_lists_no_volume),
         cmocka_unit_test(build__keeps_its_volumes_until_its_guest_is_ended),
         cmocka_unit_test(parts__leave_a_server_in_error),
         cmocka_unit_test(growth__that_fails_is_known_after_a_restart),
-        cmocka_unit_test(guests__change_by_themselves),
+        PREPARED_CASE(guests__change_by_themselves),
     };
 
     log_set_level(LOG_ERROR);

@@ -174,9 +174,8 @@ static void begin(uint64_t seed)
 
 /* --- Cases. --- */
 
-static void device__stays_with_its_owner_and_is_reset_for_the_next(void **state)
+static void device__stays_with_its_owner_and_is_reset_for_the_next(void)
 {
-    begin(1);
     stop_node(1);
     start_node(1);
     pass(2 * SERVER_ALIVE_S);
@@ -190,7 +189,6 @@ static void device__stays_with_its_owner_and_is_reset_for_the_next(void **state)
     add_server(C, with_gpu);
     assert_string_equal(devices_of(C), FIRST " ");
     assert_true(was_reset(FIRST));
-    close_cloud(state);
 }
 
 static void plug_function(const char *address, const char *group, const char *class_code)
@@ -200,9 +198,8 @@ static void plug_function(const char *address, const char *group, const char *cl
     was_reset(address);
 }
 
-static void card__in_several_groups_is_one_device_unless_its_functions_are_independent(void **state)
+static void card__in_several_groups_is_one_device_unless_its_functions_are_independent(void)
 {
-    begin(1);
     plug_function("0000:03:00.0", "3", "0x030000");
     plug_function("0000:03:00.1", "4", "0x040300");
     assert_int_equal(offer(1, "gpu", "0000:03:00.0"), 0);
@@ -216,7 +213,6 @@ static void card__in_several_groups_is_one_device_unless_its_functions_are_indep
     plug_function("0000:04:00.1", "7", "0x020000");
     assert_int_equal(offer(1, "nic", "0000:04:00.0"), 0);
     assert_int_equal(offer(1, "nic", "0000:04:00.1"), 0);
-    close_cloud(state);
 }
 
 /* As the kernel does for a card of two groups. */
@@ -233,12 +229,11 @@ int __wrap_ioctl(int fd, unsigned long request, const struct vfio_pci_hot_reset 
     return 0;
 }
 
-static void card__is_reset_with_its_bus_once_the_host_has_let_go_of_it(void **state)
+static void card__is_reset_with_its_bus_once_the_host_has_let_go_of_it(void)
 {
     struct vfio_group group;
     struct error err;
 
-    begin(1);
     put(arena_printf(&arena, "dev/vfio/vfio"), "");
     plug("0000:05:00.0", "8");
     plug("0000:05:00.1", "9");
@@ -251,7 +246,6 @@ static void card__is_reset_with_its_bus_once_the_host_has_let_go_of_it(void **st
     assert_int_equal(offer(1, "gpu", "0000:05:00.0"), 0);
     add_server(B, with_gpu);
     assert_string_equal(devices_of(B), "0000:05:00.0 0000:05:00.1 ");
-    close_cloud(state);
 }
 
 static void iommu__the_narrowest_limits_addresses(void **state)
@@ -263,9 +257,8 @@ static void iommu__the_narrowest_limits_addresses(void **state)
     assert_int_equal(vfio_address_bits(), 39);
 }
 
-static void resize__needs_no_second_device_and_keeps_the_way_back(void **state)
+static void resize__needs_no_second_device_and_keeps_the_way_back(void)
 {
-    begin(1);
     resize(A, "gpu:1");
     assert_state(A, "resized", GUEST_RUNNING);
     act(A, JOB(CONFIRM));
@@ -280,12 +273,10 @@ static void resize__needs_no_second_device_and_keeps_the_way_back(void **state)
     was_reset(FIRST);
     assert_int_equal(offer(1, NULL, FIRST), 0);
     assert_true(was_reset(FIRST));
-    close_cloud(state);
 }
 
-static void reset__that_fails_sets_the_device_aside_until_it_works(void **state)
+static void reset__that_fails_sets_the_device_aside_until_it_works(void)
 {
-    begin(1);
     assert_int_equal(offer(1, "gpu", SECOND), 0);
     act(A, JOB(DELETE));
     unlink(file_of(FIRST, "reset"));
@@ -297,12 +288,10 @@ static void reset__that_fails_sets_the_device_aside_until_it_works(void **state)
     was_reset(FIRST);
     pass(2 * SERVER_ALIVE_S);
     assert_int_equal(free_on(1), 1);
-    close_cloud(state);
 }
 
-static void trouble__outlasts_a_former_owner_that_runs(void **state)
+static void trouble__outlasts_a_former_owner_that_runs(void)
 {
-    begin(1);
     edit_host("host2", toggle_disabled);
     edit_host("host3", toggle_disabled);
     act(A, JOB(STOP));
@@ -315,12 +304,10 @@ static void trouble__outlasts_a_former_owner_that_runs(void **state)
     assert_state(A, "active", GUEST_RUNNING);
     pass(2 * SERVER_ALIVE_S);
     assert_int_equal(free_on(1), 0);
-    close_cloud(state);
 }
 
-static void unplugged_device__is_reported_and_ties_up_no_spare(void **state)
+static void unplugged_device__is_reported_and_ties_up_no_spare(void)
 {
-    begin(1);
     assert_int_equal(offer(1, "gpu", SECOND), 0);
     fake_find(FAKE_GUEST, A)->pci[0] = '\0';
     pass(3 * SERVER_ALIVE_S);
@@ -333,12 +320,10 @@ static void unplugged_device__is_reported_and_ties_up_no_spare(void **state)
     assert_string_equal(devices_of(A), FIRST " ");
     const Rs__NovaHost *host = SERVER_HOST_OF(mirror_get(&nova()->rest.mirror, SERVER_HOST, "host1"));
     assert_string_equal(host->pci_devices[0]->trouble, "");
-    close_cloud(state);
 }
 
-static void spare__is_not_taken_from_a_server_that_may_revert(void **state)
+static void spare__is_not_taken_from_a_server_that_may_revert(void)
 {
-    begin(1);
     assert_int_equal(offer(1, "gpu", SECOND), 0);
     add_server(B, with_gpu);
     resize(B, "");
@@ -349,7 +334,6 @@ static void spare__is_not_taken_from_a_server_that_may_revert(void **state)
     act(B, JOB(CONFIRM));
     act(A, JOB(START));
     assert_string_equal(devices_of(A), SECOND " ");
-    close_cloud(state);
 }
 
 static void break_first(void)
@@ -360,9 +344,8 @@ static void break_first(void)
     assert_state(A, "stopped", GUEST_OFF);
 }
 
-static void revert__succeeds_although_another_server_has_lost_its_device(void **state)
+static void revert__succeeds_although_another_server_has_lost_its_device(void)
 {
-    begin(1);
     assert_int_equal(offer(1, "gpu", SECOND), 0);
     add_server(B, with_gpu);
     resize(B, "");
@@ -370,12 +353,10 @@ static void revert__succeeds_although_another_server_has_lost_its_device(void **
     act(B, JOB(REVERT));
     assert_state(B, "active", GUEST_RUNNING);
     assert_string_equal(devices_of(B), SECOND " ");
-    close_cloud(state);
 }
 
-static void resize__keeps_a_device_although_another_server_has_lost_its_own(void **state)
+static void resize__keeps_a_device_although_another_server_has_lost_its_own(void)
 {
-    begin(1);
     assert_int_equal(offer(1, "gpu", SECOND), 0);
     add_server(B, with_gpu);
     break_first();
@@ -387,12 +368,10 @@ static void resize__keeps_a_device_although_another_server_has_lost_its_own(void
     assert_state(A, "stopped", GUEST_OFF);
     act(B, JOB(REVERT));
     assert_string_equal(devices_of(B), SECOND " ");
-    close_cloud(state);
 }
 
-static void resize__on_one_host_takes_no_second_device(void **state)
+static void resize__on_one_host_takes_no_second_device(void)
 {
-    begin(1);
     assert_int_equal(offer(1, "gpu", SECOND), 0);
     resize(A, "gpu:1");
     assert_state(A, "resized", GUEST_RUNNING);
@@ -401,12 +380,10 @@ static void resize__on_one_host_takes_no_second_device(void **state)
     act(A, JOB(REVERT));
     assert_string_equal(devices_of(A), FIRST " ");
     assert_string_equal(devices_of(B), SECOND " ");
-    close_cloud(state);
 }
 
-static void move__that_fails_holds_devices_only_where_the_server_is(void **state)
+static void move__that_fails_holds_devices_only_where_the_server_is(void)
 {
-    begin(1);
     assert_int_equal(offer(2, "gpu", SECOND), 0);
     put(file_of(FIRST, "device"), "0x2222\n");
     pass(2 * SERVER_ALIVE_S);
@@ -425,12 +402,10 @@ static void move__that_fails_holds_devices_only_where_the_server_is(void **state
     assert_string_equal(server(A)->vm_state, "error");
     assert_int_equal(node_of(A), 2);
     assert_int_equal(free_on(1), 1);
-    close_cloud(state);
 }
 
-static void restart__waits_for_a_host_with_a_free_device(void **state)
+static void restart__waits_for_a_host_with_a_free_device(void)
 {
-    begin(1);
     request(turn_on, (struct request){0});
     isolate(1);
     pass(60);
@@ -443,7 +418,6 @@ static void restart__waits_for_a_host_with_a_free_device(void **state)
     add_server(B, with_gpu);
     assert_int_equal(node_of(B), 1);
     assert_string_equal(devices_of(B), FIRST " ");
-    close_cloud(state);
 }
 
 static void drain_host1(void *arg)
@@ -454,9 +428,8 @@ static void drain_host1(void *arg)
     r->done = true;
 }
 
-static void drain__moves_only_a_stopped_server_even_off_a_changed_device(void **state)
+static void drain__moves_only_a_stopped_server_even_off_a_changed_device(void)
 {
-    begin(1);
     assert_int_equal(offer(2, "gpu", SECOND), 0);
     assert_non_null(relocate_obstacle(nova(), server(A), JOB(MIGRATE_LIVE), &arena));
     put(file_of(FIRST, "device"), "0x2222\n");
@@ -471,7 +444,6 @@ static void drain__moves_only_a_stopped_server_even_off_a_changed_device(void **
     assert_int_equal(node_of(A), 2);
     assert_string_equal(devices_of(A), SECOND " ");
     put(file_of(FIRST, "device"), "0x1eb8\n");
-    close_cloud(state);
 }
 
 static void ask_at_random(const char *id)
@@ -546,24 +518,33 @@ static void concurrent_jobs__share_no_device_and_lose_none(void **state)
     }
 }
 
+/* Runs a case that takes no argument, after begin(1). */
+static void run_with_device(void **test)
+{
+    begin(1);
+    ((void (*)(void)) * test)();
+    close_cloud(test);
+}
+#define DEVICE_CASE(test) ((struct CMUnitTest){#test, run_with_device, NULL, NULL, (void *)(test)})
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(device__stays_with_its_owner_and_is_reset_for_the_next),
-        cmocka_unit_test(card__in_several_groups_is_one_device_unless_its_functions_are_independent),
-        cmocka_unit_test(card__is_reset_with_its_bus_once_the_host_has_let_go_of_it),
+        DEVICE_CASE(device__stays_with_its_owner_and_is_reset_for_the_next),
+        DEVICE_CASE(card__in_several_groups_is_one_device_unless_its_functions_are_independent),
+        DEVICE_CASE(card__is_reset_with_its_bus_once_the_host_has_let_go_of_it),
         cmocka_unit_test(iommu__the_narrowest_limits_addresses),
-        cmocka_unit_test(resize__needs_no_second_device_and_keeps_the_way_back),
-        cmocka_unit_test(reset__that_fails_sets_the_device_aside_until_it_works),
-        cmocka_unit_test(trouble__outlasts_a_former_owner_that_runs),
-        cmocka_unit_test(unplugged_device__is_reported_and_ties_up_no_spare),
-        cmocka_unit_test(spare__is_not_taken_from_a_server_that_may_revert),
-        cmocka_unit_test(revert__succeeds_although_another_server_has_lost_its_device),
-        cmocka_unit_test(resize__keeps_a_device_although_another_server_has_lost_its_own),
-        cmocka_unit_test(resize__on_one_host_takes_no_second_device),
-        cmocka_unit_test(move__that_fails_holds_devices_only_where_the_server_is),
-        cmocka_unit_test(restart__waits_for_a_host_with_a_free_device),
-        cmocka_unit_test(drain__moves_only_a_stopped_server_even_off_a_changed_device),
+        DEVICE_CASE(resize__needs_no_second_device_and_keeps_the_way_back),
+        DEVICE_CASE(reset__that_fails_sets_the_device_aside_until_it_works),
+        DEVICE_CASE(trouble__outlasts_a_former_owner_that_runs),
+        DEVICE_CASE(unplugged_device__is_reported_and_ties_up_no_spare),
+        DEVICE_CASE(spare__is_not_taken_from_a_server_that_may_revert),
+        DEVICE_CASE(revert__succeeds_although_another_server_has_lost_its_device),
+        DEVICE_CASE(resize__keeps_a_device_although_another_server_has_lost_its_own),
+        DEVICE_CASE(resize__on_one_host_takes_no_second_device),
+        DEVICE_CASE(move__that_fails_holds_devices_only_where_the_server_is),
+        DEVICE_CASE(restart__waits_for_a_host_with_a_free_device),
+        DEVICE_CASE(drain__moves_only_a_stopped_server_even_off_a_changed_device),
         cmocka_unit_test(concurrent_jobs__share_no_device_and_lose_none),
     };
     char root[] = "/tmp/ringstack-pci.XXXXXX";

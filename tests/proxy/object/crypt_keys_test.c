@@ -6,6 +6,7 @@
 #include "base/env_kernel.h"
 #include "proxy/object/crypt_keys.h"
 #include "tests/lib/test.h"
+#include "tests/lib/tree.h"
 
 struct fixture {
     struct env     *env;
@@ -14,7 +15,7 @@ struct fixture {
 
 static void run_task(struct env *env, void *arg)
 {
-    char           dir[] = "/tmp/crypt_keys_test.XXXXXX", command[64];
+    char           dir[] = "/tmp/crypt_keys_test.XXXXXX";
     struct fixture f = { .env = env };
     struct error   err = { 0 };
 
@@ -22,8 +23,7 @@ static void run_task(struct env *env, void *arg)
     assert_int_equal(control_open_embedded(env, dir, NULL, &f.control, &err), 0);
     ((void (*)(struct fixture *))arg)(&f);
     control_close(f.control);
-    snprintf(command, sizeof command, "rm -rf %s", dir);
-    assert_int_equal(system(command), 0);
+    test_remove_tree(dir);
 }
 
 static void run_in_loop(void **state)

@@ -1,4 +1,5 @@
 /* tests/proxy/object/encryption_test.c - encrypted objects and uploads over real rows and blobs. */
+#include "tests/lib/cases.h"
 #include "tests/lib/test.h"
 
 #include <stdio.h>
@@ -7,6 +8,7 @@
 
 #include "proxy/object/seal.h"
 #include "tests/lib/object_cluster.h"
+#include "tests/lib/tree.h"
 
 enum { PART = 200 * 1024, LAST = 777 };
 
@@ -22,10 +24,12 @@ static const struct put_encryption by_yours = { .kind = ENCRYPTION_CUSTOMER, .gi
 
 typedef void (*body_fn)(struct object_cluster *f);
 
+static body_fn keyed_test;
+
 /* Runs with master keys in a control store. */
-static void with_keys(struct object_cluster *f, body_fn fn)
+static void with_keys(struct object_cluster *f)
 {
-    char               dir[] = "/tmp/encryption_test.XXXXXX", command[64];
+    char               dir[] = "/tmp/encryption_test.XXXXXX";
     struct control    *control = NULL;
     struct crypt_keys *keys = NULL;
 
@@ -33,12 +37,18 @@ static void with_keys(struct object_cluster *f, body_fn fn)
     assert_int_equal(control_open_embedded(f->rows->env, dir, NULL, &control, NULL), 0);
     assert_int_equal(crypt_keys_open(f->rows->env, control, &keys, NULL), 0);
     f->service->options.keys = keys;
-    fn(f);
+    keyed_test(f);
     f->service->options.keys = crypt_keys_close(keys);
     control_close(control);
-    snprintf(command, sizeof command, "rm -rf %s", dir);
-    assert_int_equal(system(command), 0);
+    test_remove_tree(dir);
 }
+
+static void run_with_keys(void **test)
+{
+    keyed_test = (body_fn)*test;
+    object_cluster_run(with_keys);
+}
+#define KEYS_CASE(name, test) ((struct CMUnitTest) { #name, run_with_keys, NULL, NULL, (void *)(test) })
 
 /* --- Helpers. --- */
 
@@ -75,27 +85,6 @@ static void read_it(struct object_cluster *f, struct container *c, const char *n
     ret->given_key = key;
 }
 
-static void compare_range(struct object_cluster *f, const struct object *o, uint64_t seed, uint64_t first, uint64_t size)
-{
-    struct object_body body;
-    struct slice       bytes = SLICE_NONE;
-    uint64_t           at = first;
-
-    assert_int_equal(object_body_open(f->service, o, first, size, f->soon, &body, NULL), 0);
-    do {
-        assert_int_equal(object_body_next(&body, &bytes, NULL), 0);
-        for (size_t i = 0; i < bytes.size; i += 4096) {
-            uint8_t expected[4096];
-            size_t  n = bytes.size - i < 4096 ? bytes.size - i : 4096;
-            object_cluster_fill(seed, at + i, expected, n);
-            assert_memory_equal(bytes.data + i, expected, n);
-        }
-        at += bytes.size;
-    } while (bytes.size);
-    assert_int_equal(at, first + size);
-    object_body_close(&body);
-}
-
 static int open_code(struct object_cluster *f, const struct object *o)
 {
     struct object_body body;
@@ -129,23 +118,12 @@ static void edges_come_back(struct object_cluster *f)
             assert_int_equal(object_size(&o), size);
             assert_int_equal(o.value->size, crypt_stored_size(size));
             assert_int_equal(o.value->n_extents > 0, crypt_stored_size(size) > ROW_INLINE_MAX);
-            compare_range(f, &o, i, 0, size);
+            object_cluster_compare_range(f, &o, i, 0, size);
             if (size > 1)
-                compare_range(f, &o, i, size - 1, 1);
+                object_cluster_compare_range(f, &o, i, size - 1, 1);
             arena_reset(&f->arena);
         }
     container_unref(c);
-}
-
-static void edges_test(struct object_cluster *f)
-{
-    with_keys(f, edges_come_back);
-}
-
-static void encrypted__objects_of_every_size_come_back(void **state)
-{
-    (void)state;
-    object_cluster_run(edges_test);
 }
 
 static void ranges_open_frames(struct object_cluster *f)
@@ -160,19 +138,8 @@ static void ranges_open_frames(struct object_cluster *f)
     read_it(f, c, "o", NULL, &o);
     for (size_t i = 0; i < sizeof cuts / sizeof *cuts; i++)
         for (size_t j = i; j < sizeof cuts / sizeof *cuts; j++)
-            compare_range(f, &o, 7, cuts[i], cuts[j] - cuts[i]);
+            object_cluster_compare_range(f, &o, 7, cuts[i], cuts[j] - cuts[i]);
     container_unref(c);
-}
-
-static void ranges_test(struct object_cluster *f)
-{
-    with_keys(f, ranges_open_frames);
-}
-
-static void encrypted__ranges_cross_frames(void **state)
-{
-    (void)state;
-    object_cluster_run(ranges_test);
 }
 
 static void customers(struct object_cluster *f)
@@ -189,15 +156,9 @@ static void customers(struct object_cluster *f)
         o.given_key = &yours;
         assert_int_equal(open_code(f, &o), -E_UNAUTHORIZED);
         o.given_key = &mine;
-        compare_range(f, &o, 3, 0, sizes[i]);
+        object_cluster_compare_range(f, &o, 3, 0, sizes[i]);
     }
     container_unref(c);
-}
-
-static void encrypted__another_customers_key_opens_nothing(void **state)
-{
-    (void)state;
-    object_cluster_run(customers);
 }
 
 static void without_keys(struct object_cluster *f)
@@ -212,12 +173,6 @@ static void without_keys(struct object_cluster *f)
     assert_int_equal(object_put_encrypt(put, &by_mine, NULL), -EINVAL);
     object_put_free(put);
     container_unref(c);
-}
-
-static void encrypted__without_keys_or_too_late_is_refused(void **state)
-{
-    (void)state;
-    object_cluster_run(without_keys);
 }
 
 /* What is stored is neither the plain bytes nor to be changed. */
@@ -243,7 +198,7 @@ static void tampering(struct object_cluster *f)
         object_body_close(&body);
         o.value->data.data[i] ^= 0x40;
     }
-    compare_range(f, &o, 5, 0, sizeof plain);
+    object_cluster_compare_range(f, &o, 5, 0, sizeof plain);
 
     /* Its key is bound to the name, its record to the size. */
     o.name = SLICE("p");
@@ -255,17 +210,6 @@ static void tampering(struct object_cluster *f)
     o.meta->encryption->frame = 4096;
     assert_int_equal(open_code(f, &o), -E_TOO_NEW);
     container_unref(c);
-}
-
-static void tampering_test(struct object_cluster *f)
-{
-    with_keys(f, tampering);
-}
-
-static void encrypted__changed_bytes_are_never_shown(void **state)
-{
-    (void)state;
-    object_cluster_run(tampering_test);
 }
 
 static void versions(struct object_cluster *f)
@@ -283,19 +227,8 @@ static void versions(struct object_cluster *f)
     assert_int_equal(object_cluster_check(f, c, "o", &old, 1, 200000), 0);
     read_it(f, c, "o", NULL, &o);
     assert_null(o.meta->encryption);
-    compare_range(f, &o, 3, 0, 70000);
+    object_cluster_compare_range(f, &o, 3, 0, 70000);
     container_unref(c);
-}
-
-static void versions_test(struct object_cluster *f)
-{
-    with_keys(f, versions);
-}
-
-static void encrypted__versions_open_from_their_own_rows(void **state)
-{
-    (void)state;
-    object_cluster_run(versions_test);
 }
 
 static void by_default(struct object_cluster *f)
@@ -314,24 +247,13 @@ static void by_default(struct object_cluster *f)
     assert_int_equal(object_cluster_put(f, c, "o", 3, 70000, NULL, NULL), 0);
     read_it(f, c, "o", NULL, &o);
     assert_int_equal(o.meta->encryption->kind, ENCRYPTION_S3);
-    compare_range(f, &o, 3, 0, 70000);
+    object_cluster_compare_range(f, &o, 3, 0, 70000);
     /* What the writer asks for goes first. */
     put_sealed(f, c, "o", 4, 10, 10, &by_mine);
     read_it(f, c, "o", &mine, &o);
     assert_int_equal(o.meta->encryption->kind, ENCRYPTION_CUSTOMER);
-    compare_range(f, &o, 4, 0, 10);
+    object_cluster_compare_range(f, &o, 4, 0, 10);
     container_unref(c);
-}
-
-static void by_default_test(struct object_cluster *f)
-{
-    with_keys(f, by_default);
-}
-
-static void encrypted__a_containers_default_binds_every_put(void **state)
-{
-    (void)state;
-    object_cluster_run(by_default_test);
 }
 
 static void by_kms_default(struct object_cluster *f)
@@ -360,23 +282,12 @@ static void by_kms_default(struct object_cluster *f)
     assert_true(slice_equal(slice_of(o.meta->encryption->kms_blob.data, o.meta->encryption->kms_blob.len), by_kms.kms_blob));
     assert_true(slice_equal(slice_of(o.meta->encryption->kms_context.data, o.meta->encryption->kms_context.len), by_kms.kms_context));
     assert_true(o.meta->encryption->bucket_key && o.meta->encryption->key_md5.len == 0);
-    compare_range(f, &o, 4, 0, 70000);
+    object_cluster_compare_range(f, &o, 4, 0, 70000);
     o.given_key = NULL;
     assert_int_equal(open_code(f, &o), -E_UNAUTHORIZED);
     o.given_key = &yours;
     assert_int_equal(open_code(f, &o), -E_CORRUPT);   /* The key came from its own record. */
     container_unref(c);
-}
-
-static void by_kms_default_test(struct object_cluster *f)
-{
-    with_keys(f, by_kms_default);
-}
-
-static void encrypted__a_default_of_kms_needs_a_key_from_outside(void **state)
-{
-    (void)state;
-    object_cluster_run(by_kms_default_test);
 }
 
 /* --- Uploads. --- */
@@ -442,7 +353,7 @@ static void upload_reads(struct object_cluster *f, struct container *c, const st
     assert_true(o.value->size > size);
     for (size_t i = 0; i < sizeof cuts / sizeof *cuts; i++)
         for (size_t j = i; j < sizeof cuts / sizeof *cuts; j++)
-            compare_range(f, &o, 9, cuts[i], cuts[j] - cuts[i]);
+            object_cluster_compare_range(f, &o, 9, cuts[i], cuts[j] - cuts[i]);
     /* No two parts share a data key. */
     assert_int_equal(object_parts(f->service, &o, f->soon, &f->arena, &table, NULL), 0);
     for (size_t i = 1; i < table->n_parts; i++)
@@ -459,7 +370,7 @@ static void upload_reads(struct object_cluster *f, struct container *c, const st
     read_it(f, c, "m", key, &o);
     assert_int_equal(object_parts(f->service, &o, f->soon, &f->arena, &table, NULL), 0);
     assert_int_equal(table->parts[0]->extents[0]->policy, 1);
-    compare_range(f, &o, 9, PART - 1, PART + 70000);
+    object_cluster_compare_range(f, &o, 9, PART - 1, PART + 70000);
 }
 
 static void uploads(struct object_cluster *f)
@@ -470,17 +381,6 @@ static void uploads(struct object_cluster *f)
     upload_reads(f, c, &by_mine, &by_mine, &mine);
     upload_reads(f, c, &by_kms, &by_kms, &mine);
     container_unref(c);
-}
-
-static void uploads_test(struct object_cluster *f)
-{
-    with_keys(f, uploads);
-}
-
-static void encrypted__parts_have_keys_of_their_own(void **state)
-{
-    (void)state;
-    object_cluster_run(uploads_test);
 }
 
 static void parts_differ(struct object_cluster *f)
@@ -501,30 +401,19 @@ static void parts_differ(struct object_cluster *f)
     container_unref(c);
 }
 
-static void parts_differ_test(struct object_cluster *f)
-{
-    with_keys(f, parts_differ);
-}
-
-static void encrypted__a_part_must_fit_its_upload(void **state)
-{
-    (void)state;
-    object_cluster_run(parts_differ_test);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(encrypted__objects_of_every_size_come_back),
-        cmocka_unit_test(encrypted__ranges_cross_frames),
-        cmocka_unit_test(encrypted__another_customers_key_opens_nothing),
-        cmocka_unit_test(encrypted__without_keys_or_too_late_is_refused),
-        cmocka_unit_test(encrypted__changed_bytes_are_never_shown),
-        cmocka_unit_test(encrypted__versions_open_from_their_own_rows),
-        cmocka_unit_test(encrypted__a_containers_default_binds_every_put),
-        cmocka_unit_test(encrypted__a_default_of_kms_needs_a_key_from_outside),
-        cmocka_unit_test(encrypted__parts_have_keys_of_their_own),
-        cmocka_unit_test(encrypted__a_part_must_fit_its_upload),
+        KEYS_CASE(encrypted__objects_of_every_size_come_back, edges_come_back),
+        KEYS_CASE(encrypted__ranges_cross_frames, ranges_open_frames),
+        TEST_CASE("encrypted__another_customers_key_opens_nothing", .on_objects = customers),
+        TEST_CASE("encrypted__without_keys_or_too_late_is_refused", .on_objects = without_keys),
+        KEYS_CASE(encrypted__changed_bytes_are_never_shown, tampering),
+        KEYS_CASE(encrypted__versions_open_from_their_own_rows, versions),
+        KEYS_CASE(encrypted__a_containers_default_binds_every_put, by_default),
+        KEYS_CASE(encrypted__a_default_of_kms_needs_a_key_from_outside, by_kms_default),
+        KEYS_CASE(encrypted__parts_have_keys_of_their_own, uploads),
+        KEYS_CASE(encrypted__a_part_must_fit_its_upload, parts_differ),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -65,10 +65,11 @@ static void with_box(struct row_cluster *cluster, void *arg)
     arena_done(&f.arena);
 }
 
-static void run(void (*test)(struct fixture *f))
+static void run(void **test)
 {
-    row_cluster_run(4, 3, with_box, (void *)test);
+    row_cluster_run(4, 3, with_box, *test);
 }
+#define FIXTURE_CASE(name, test) ((struct CMUnitTest) { #name, run, NULL, NULL, (void *)(test) })
 
 static void put_meta(struct fixture *f, const char *name, struct slice bytes, Rs__ObjectMeta *meta)
 {
@@ -181,12 +182,6 @@ static void ranges_in(struct fixture *f)
     assert_int_equal(get(f, "large", 12, 0), 0);
 }
 
-static void static__every_range_crosses_segments_rightly(void **state)
-{
-    (void)state;
-    run(ranges_in);
-}
-
 static void nested_in(struct fixture *f)
 {
     const struct part outer[] = { { "large", "0123", "", 3, 5, 12 }, { "s/a", NULL, "alpha", 0, 5, 0 } };
@@ -198,12 +193,6 @@ static void nested_in(struct fixture *f)
     assert_string_equal(f->got, "haetgalpha");
     put_static(f, "self", "77", 3, self, 1);
     assert_int_equal(get(f, "self", 0, 3), -E_CONFLICT);   /* Past MANIFEST_DEPTH_MAX. */
-}
-
-static void static__manifests_nest_but_not_for_ever(void **state)
-{
-    (void)state;
-    run(nested_in);
 }
 
 static void changed_in(struct fixture *f)
@@ -225,12 +214,6 @@ static void changed_in(struct fixture *f)
     assert_int_equal(get(f, "short", 0, 8), -E_CONFLICT);
     f->sink_fails = -E_CLOSED;
     assert_int_equal(get(f, "large", 0, 5), -E_CLOSED);
-}
-
-static void static__segments_that_changed_or_are_closed_are_a_conflict(void **state)
-{
-    (void)state;
-    run(changed_in);
 }
 
 static void put_dynamic(struct fixture *f, const char *name, const char *where)
@@ -274,19 +257,13 @@ static void dynamic_in(struct fixture *f)
     assert_int_equal(get(f, "missing", 0, 0), -ENOENT);
 }
 
-static void dynamic__joins_what_has_the_prefix_now(void **state)
-{
-    (void)state;
-    run(dynamic_in);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(static__every_range_crosses_segments_rightly),
-        cmocka_unit_test(static__manifests_nest_but_not_for_ever),
-        cmocka_unit_test(static__segments_that_changed_or_are_closed_are_a_conflict),
-        cmocka_unit_test(dynamic__joins_what_has_the_prefix_now),
+        FIXTURE_CASE(static__every_range_crosses_segments_rightly, ranges_in),
+        FIXTURE_CASE(static__manifests_nest_but_not_for_ever, nested_in),
+        FIXTURE_CASE(static__segments_that_changed_or_are_closed_are_a_conflict, changed_in),
+        FIXTURE_CASE(dynamic__joins_what_has_the_prefix_now, dynamic_in),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

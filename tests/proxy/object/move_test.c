@@ -1,5 +1,6 @@
 /* tests/proxy/object/move_test.c - storage classes: objects by another policy than their container's, from the start or
  * moved there. */
+#include "tests/lib/cases.h"
 #include "tests/lib/test.h"
 
 #include "proxy/object/upload.h"
@@ -105,12 +106,6 @@ static void put_in_class(struct object_cluster *f)
     container_unref(c);
 }
 
-static void put__stores_by_its_class(void **state)
-{
-    (void)state;
-    object_cluster_run(put_in_class);
-}
-
 static void move_there_and_back(struct object_cluster *f)
 {
     struct container *c = object_cluster_container(f, "box", VERSIONING_OFF);
@@ -139,12 +134,6 @@ static void move_there_and_back(struct object_cluster *f)
     assert_int_equal(object_delete(f->service, c, SLICE("o"), f->soon, NULL), 0);
     assert_int_equal(move_to(f, c, newer, coded), -E_CONDITION);
     container_unref(c);
-}
-
-static void move__stores_the_bytes_anew_and_frees_the_old_ones(void **state)
-{
-    (void)state;
-    object_cluster_run(move_there_and_back);
 }
 
 static void move_versions(struct object_cluster *f)
@@ -177,12 +166,6 @@ static void move_versions(struct object_cluster *f)
     object_cluster_collect(f, ROUNDS);
     assert_int_equal(object_cluster_check(f, c, "o", &va, 1, BIG), 0);
     container_unref(c);
-}
-
-static void move__of_versions(void **state)
-{
-    (void)state;
-    object_cluster_run(move_versions);
 }
 
 /* An object of so many parts, of the value 7. */
@@ -247,12 +230,6 @@ static void move_uploads(struct object_cluster *f)
     container_unref(c);
 }
 
-static void move__of_multipart_objects(void **state)
-{
-    (void)state;
-    object_cluster_run(move_uploads);
-}
-
 static int count_bytes(void *ctx, uint64_t bytes)
 {
     *(uint64_t *)ctx += bytes;
@@ -276,12 +253,6 @@ static void move_to_successor(struct object_cluster *f)
     stored_as(f, c, NULL, 1, "replicated-3");
     assert_int_equal(copied, BIG);
     container_unref(c);
-}
-
-static void move__to_a_removed_policy_copies_once_to_its_successor(void **state)
-{
-    (void)state;
-    object_cluster_run(move_to_successor);
 }
 
 struct interruption {
@@ -331,12 +302,6 @@ static void resume_after_loss(struct object_cluster *f)
     container_unref(c);
 }
 
-static void move__adopts_no_part_that_was_lost(void **state)
-{
-    (void)state;
-    object_cluster_run(resume_after_loss);
-}
-
 static void resume_parts(struct object_cluster *f)
 {
     struct container *c = object_cluster_container(f, "box", VERSIONING_OFF);
@@ -356,12 +321,6 @@ static void resume_parts(struct object_cluster *f)
         assert_int_equal(object_cluster_check(f, c, "o", NULL, 7, 5 * PART), 0);
     }
     container_unref(c);
-}
-
-static void move__keeps_the_parts_of_an_earlier_move(void **state)
-{
-    (void)state;
-    object_cluster_run(resume_parts);
 }
 
 /* The drives are away from 'after' on, until the move waits for them. */
@@ -395,24 +354,18 @@ static void resume_blobs(struct object_cluster *f)
     container_unref(c);
 }
 
-static void move__keeps_its_blobs_through_an_outage(void **state)
-{
-    (void)state;
-    object_cluster_run(resume_blobs);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(move__adopts_no_part_that_was_lost),
-        cmocka_unit_test(move__keeps_the_parts_of_an_earlier_move),
-        cmocka_unit_test(move__keeps_its_blobs_through_an_outage),
+        TEST_CASE("move__adopts_no_part_that_was_lost", .on_objects = resume_after_loss),
+        TEST_CASE("move__keeps_the_parts_of_an_earlier_move", .on_objects = resume_parts),
+        TEST_CASE("move__keeps_its_blobs_through_an_outage", .on_objects = resume_blobs),
         cmocka_unit_test(class__is_a_name_and_a_policy),
-        cmocka_unit_test(put__stores_by_its_class),
-        cmocka_unit_test(move__stores_the_bytes_anew_and_frees_the_old_ones),
-        cmocka_unit_test(move__to_a_removed_policy_copies_once_to_its_successor),
-        cmocka_unit_test(move__of_versions),
-        cmocka_unit_test(move__of_multipart_objects),
+        TEST_CASE("put__stores_by_its_class", .on_objects = put_in_class),
+        TEST_CASE("move__stores_the_bytes_anew_and_frees_the_old_ones", .on_objects = move_there_and_back),
+        TEST_CASE("move__to_a_removed_policy_copies_once_to_its_successor", .on_objects = move_to_successor),
+        TEST_CASE("move__of_versions", .on_objects = move_versions),
+        TEST_CASE("move__of_multipart_objects", .on_objects = move_uploads),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

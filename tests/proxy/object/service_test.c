@@ -48,10 +48,11 @@ static void with_service(struct row_cluster *cluster, void *arg)
     arena_done(&f.arena);
 }
 
-static void run(void (*test)(struct fixture *f))
+static void run(void **test)
 {
-    row_cluster_run(4, 3, with_service, (void *)test);
+    row_cluster_run(4, 3, with_service, *test);
 }
+#define FIXTURE_CASE(name, test) ((struct CMUnitTest) { #name, run, NULL, NULL, (void *)(test) })
 
 static int create(struct fixture *f, const char *name, const struct policy *policy, bool *ret_created)
 {
@@ -126,12 +127,6 @@ static void create_twice(struct fixture *f)
     container_unref(c);
 }
 
-static void create__is_idempotent_and_keeps_its_policy(void **state)
-{
-    (void)state;
-    run(create_twice);
-}
-
 static void change_metadata(struct fixture *f)
 {
     struct meta_change    set[] = { { SLICE("color"), SLICE("red") }, { SLICE("quota-count"), SLICE("1") } };
@@ -162,12 +157,6 @@ static void change_metadata(struct fixture *f)
     container_unref(c);
 }
 
-static void update__binds_at_once_and_merges(void **state)
-{
-    (void)state;
-    run(change_metadata);
-}
-
 static void delete_and_again(struct fixture *f)
 {
     struct container *c, *old;
@@ -190,12 +179,6 @@ static void delete_and_again(struct fixture *f)
     assert_memory_not_equal(c->shard.id, old->shard.id, SHARD_ID_BYTES);
     container_unref(c);
     container_unref(old);
-}
-
-static void delete__needs_emptiness_and_a_new_one_is_another(void **state)
-{
-    (void)state;
-    run(delete_and_again);
 }
 
 /* Writes the configuration as a deleter leaves it that dies there. */
@@ -236,12 +219,6 @@ static void deleter_dies(struct fixture *f)
     container_unref(c);
 }
 
-static void delete__of_a_dead_deleter_is_undone(void **state)
-{
-    (void)state;
-    run(deleter_dies);
-}
-
 static void deleter_dies_late(struct fixture *f)
 {
     struct container_item *items;
@@ -259,12 +236,6 @@ static void deleter_dies_late(struct fixture *f)
     assert_int_equal(create(f, "box", NULL, &created), 0);
     assert_true(created);
     container_unref(c);
-}
-
-static void delete__past_its_point_is_finished_by_the_next(void **state)
-{
-    (void)state;
-    run(deleter_dies_late);
 }
 
 /* --- Objects. --- */
@@ -292,12 +263,6 @@ static void put_get(struct fixture *f)
     container_unref(c);
 }
 
-static void put__is_read_back_and_expired_ones_are_not(void **state)
-{
-    (void)state;
-    run(put_get);
-}
-
 static void conditions(struct fixture *f)
 {
     struct object_condition missing = { .must_be_missing = true }, exist = { .must_exist = true };
@@ -317,12 +282,6 @@ static void conditions(struct fixture *f)
     assert_int_equal(put_if(f, c, "o", "third", &exist, 0), 0);
     assert_body(f, c, "o", "third");
     container_unref(c);
-}
-
-static void put__conditions_are_judged_with_the_write(void **state)
-{
-    (void)state;
-    run(conditions);
 }
 
 static void listing(struct fixture *f)
@@ -345,12 +304,6 @@ static void listing(struct fixture *f)
     assert_int_equal(stats.count, 5);
     assert_int_equal(stats.bytes, 10);
     container_unref(c);
-}
-
-static void list__shows_what_was_put_and_counts_it(void **state)
-{
-    (void)state;
-    run(listing);
 }
 
 static void flows(struct fixture *f)
@@ -389,12 +342,6 @@ static void flows(struct fixture *f)
     container_unref(c);
 }
 
-static void stats__flow_to_the_account(void **state)
-{
-    (void)state;
-    run(flows);
-}
-
 static void totals_before_listing(struct fixture *f)
 {
     static const char *const names[] = { "a", "b", "c" };
@@ -419,12 +366,6 @@ static void totals_before_listing(struct fixture *f)
         assert_int_equal(a.objects, i + 1);
     }
     container_unref(c);
-}
-
-static void stats__count_every_object_that_the_listing_counts(void **state)
-{
-    (void)state;
-    run(totals_before_listing);
 }
 
 /* Each device misses a write and has the last one, and nobody looks at the container. */
@@ -453,12 +394,6 @@ static void flows_after_outages(struct fixture *f)
     container_unref(c);
 }
 
-static void stats__have_the_writes_that_replicas_missed(void **state)
-{
-    (void)state;
-    run(flows_after_outages);
-}
-
 static void account_quota(struct fixture *f)
 {
     uint64_t              quota = 4;
@@ -477,27 +412,21 @@ static void account_quota(struct fixture *f)
     container_unref(c);
 }
 
-static void quota__of_the_account_refuses(void **state)
-{
-    (void)state;
-    run(account_quota);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(create__is_idempotent_and_keeps_its_policy),
-        cmocka_unit_test(update__binds_at_once_and_merges),
-        cmocka_unit_test(delete__needs_emptiness_and_a_new_one_is_another),
-        cmocka_unit_test(delete__of_a_dead_deleter_is_undone),
-        cmocka_unit_test(delete__past_its_point_is_finished_by_the_next),
-        cmocka_unit_test(put__is_read_back_and_expired_ones_are_not),
-        cmocka_unit_test(put__conditions_are_judged_with_the_write),
-        cmocka_unit_test(list__shows_what_was_put_and_counts_it),
-        cmocka_unit_test(stats__flow_to_the_account),
-        cmocka_unit_test(stats__count_every_object_that_the_listing_counts),
-        cmocka_unit_test(stats__have_the_writes_that_replicas_missed),
-        cmocka_unit_test(quota__of_the_account_refuses),
+        FIXTURE_CASE(create__is_idempotent_and_keeps_its_policy, create_twice),
+        FIXTURE_CASE(update__binds_at_once_and_merges, change_metadata),
+        FIXTURE_CASE(delete__needs_emptiness_and_a_new_one_is_another, delete_and_again),
+        FIXTURE_CASE(delete__of_a_dead_deleter_is_undone, deleter_dies),
+        FIXTURE_CASE(delete__past_its_point_is_finished_by_the_next, deleter_dies_late),
+        FIXTURE_CASE(put__is_read_back_and_expired_ones_are_not, put_get),
+        FIXTURE_CASE(put__conditions_are_judged_with_the_write, conditions),
+        FIXTURE_CASE(list__shows_what_was_put_and_counts_it, listing),
+        FIXTURE_CASE(stats__flow_to_the_account, flows),
+        FIXTURE_CASE(stats__count_every_object_that_the_listing_counts, totals_before_listing),
+        FIXTURE_CASE(stats__have_the_writes_that_replicas_missed, flows_after_outages),
+        FIXTURE_CASE(quota__of_the_account_refuses, account_quota),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

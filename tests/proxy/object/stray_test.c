@@ -1,4 +1,5 @@
 /* tests/proxy/object/stray_test.c - what writers leave that die between two steps, and that it goes. */
+#include "tests/lib/cases.h"
 #include "tests/lib/test.h"
 
 #include "proxy/object/put_private.h"
@@ -6,14 +7,6 @@
 #include "tests/lib/object_cluster.h"
 
 enum { SIZE = 1000, ROUNDS = 4 };
-
-static uint64_t bytes_of(struct object_cluster *f, struct container *c)
-{
-    struct shard_stats stats;
-
-    assert_int_equal(container_stats(f->service, c, f->soon, &stats, NULL), 0);
-    return stats.bytes;
-}
 
 /* Writes a row as it is given, or removes it. */
 static void leave(struct object_cluster *f, struct container *c, struct slice name, const Rs__RowValue *value)
@@ -50,18 +43,12 @@ static void null_version(struct object_cluster *f)
     value.meta = pb_data(record_pack(&f->arena, &meta.base));
     value.size = 77;
     leave(f, c, name_version(&name, SLICE("o"), key), &value);
-    assert_int_equal(bytes_of(f, c), SIZE + 77);
+    assert_int_equal(object_cluster_bytes(f, c), SIZE + 77);
     object_cluster_collect(f, ROUNDS);
-    assert_int_equal(bytes_of(f, c), SIZE);
+    assert_int_equal(object_cluster_bytes(f, c), SIZE);
     assert_false(row_at(f, c, name_slice(&name)).exists);
     assert_int_equal(object_cluster_check(f, c, "o", NULL, 1, SIZE), 0);
     container_unref(c);
-}
-
-static void stray__null_version_that_no_head_names_goes(void **state)
-{
-    (void)state;
-    object_cluster_run(null_version);
 }
 
 static void copied_version(struct object_cluster *f)
@@ -77,22 +64,16 @@ static void copied_version(struct object_cluster *f)
     head = row_at(f, c, SLICE("o"));
     head.value->counted = false;
     leave(f, c, name_version(&name, SLICE("o"), first.id), head.value);
-    assert_int_equal(bytes_of(f, c), 2 * SIZE);
+    assert_int_equal(object_cluster_bytes(f, c), 2 * SIZE);
     object_cluster_collect(f, ROUNDS);
-    assert_int_equal(bytes_of(f, c), SIZE);
+    assert_int_equal(object_cluster_bytes(f, c), SIZE);
     assert_true(row_at(f, c, name_slice(&name)).exists);
     assert_int_equal(object_cluster_check(f, c, "o", NULL, 1, SIZE), 0);
     /* Replaced and current again, it is whole and counts once. */
     assert_int_equal(object_cluster_put(f, c, "o", 2, SIZE, NULL, NULL), 0);
-    assert_int_equal(bytes_of(f, c), 2 * SIZE);
+    assert_int_equal(object_cluster_bytes(f, c), 2 * SIZE);
     assert_int_equal(object_cluster_check(f, c, "o", &first, 1, SIZE), 0);
     container_unref(c);
-}
-
-static void stray__copy_of_the_current_version_counts_once(void **state)
-{
-    (void)state;
-    object_cluster_run(copied_version);
 }
 
 static int set_type(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, uint64_t *expires_s)
@@ -133,12 +114,6 @@ static void late_mark(struct object_cluster *f)
     container_unref(c);
 }
 
-static void stray__mark_of_a_version_that_does_not_return_hinders_nobody(void **state)
-{
-    (void)state;
-    object_cluster_run(late_mark);
-}
-
 /* An object of one part; '*ret_row' is its upload's row as it was open. */
 static void make_upload(struct object_cluster *f, struct container *c, uint8_t id[UPLOAD_ID_BYTES], struct row_name *name,
                         struct row_state *ret_row, struct row_name *part_name)
@@ -176,11 +151,11 @@ static void upload_rows(struct object_cluster *f)
 
     make_upload(f, c, id, &name, &upload, &part_name);
     part = row_at(f, c, name_slice(&part_name));
-    assert_int_equal(bytes_of(f, c), 4);
+    assert_int_equal(object_cluster_bytes(f, c), 4);
     leave(f, c, name_slice(&name), upload.value);
-    assert_int_equal(bytes_of(f, c), 8);
+    assert_int_equal(object_cluster_bytes(f, c), 8);
     object_cluster_collect(f, ROUNDS);
-    assert_int_equal(bytes_of(f, c), 4);
+    assert_int_equal(object_cluster_bytes(f, c), 4);
     assert_false(row_at(f, c, name_slice(&name)).exists);
     assert_true(row_at(f, c, name_slice(&part_name)).exists);
     /* The part comes once more when nobody has the object any more. */
@@ -193,19 +168,13 @@ static void upload_rows(struct object_cluster *f)
     container_unref(c);
 }
 
-static void stray__upload_of_a_finished_object_and_late_parts_go(void **state)
-{
-    (void)state;
-    object_cluster_run(upload_rows);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(stray__null_version_that_no_head_names_goes),
-        cmocka_unit_test(stray__copy_of_the_current_version_counts_once),
-        cmocka_unit_test(stray__mark_of_a_version_that_does_not_return_hinders_nobody),
-        cmocka_unit_test(stray__upload_of_a_finished_object_and_late_parts_go),
+        TEST_CASE("stray__null_version_that_no_head_names_goes", .on_objects = null_version),
+        TEST_CASE("stray__copy_of_the_current_version_counts_once", .on_objects = copied_version),
+        TEST_CASE("stray__mark_of_a_version_that_does_not_return_hinders_nobody", .on_objects = late_mark),
+        TEST_CASE("stray__upload_of_a_finished_object_and_late_parts_go", .on_objects = upload_rows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

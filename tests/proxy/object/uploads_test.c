@@ -1,4 +1,5 @@
 /* tests/proxy/object/uploads_test.c - multipart uploads over real rows and blobs. */
+#include "tests/lib/cases.h"
 #include "tests/lib/test.h"
 
 #include "proxy/object/checksum.h"
@@ -175,12 +176,6 @@ static void whole(struct object_cluster *f)
     container_unref(c);
 }
 
-static void complete__makes_one_object_of_the_parts(void **state)
-{
-    (void)state;
-    object_cluster_run(whole);
-}
-
 static void set_lock_days(struct object_cluster *f, struct container *c, uint32_t days)
 {
     struct lock_config lock = { .mode = LOCK_GOVERNANCE, .days = days };
@@ -213,12 +208,6 @@ static void copied_under_old_settings(struct object_cluster *f)
     container_unref(c);
 }
 
-static void copy__leaves_no_lock_or_parts_to_its_next_try(void **state)
-{
-    (void)state;
-    object_cluster_run(copied_under_old_settings);
-}
-
 static void unused(struct object_cluster *f)
 {
     struct container *c = object_cluster_container(f, "box", VERSIONING_OFF);
@@ -247,12 +236,6 @@ static void unused(struct object_cluster *f)
     assert_int_equal(object_cluster_blobs(f), 3);
     assert_int_equal(object_cluster_check(f, c, "o", NULL, 5, 2 * PART + LAST), 0);
     container_unref(c);
-}
-
-static void complete__leaves_parts_that_it_does_not_name(void **state)
-{
-    (void)state;
-    object_cluster_run(unused);
 }
 
 static void wrong(struct object_cluster *f)
@@ -286,12 +269,6 @@ static void wrong(struct object_cluster *f)
     assert_int_equal(complete_as(&u, &missing, NULL, NULL), 0);
     assert_int_equal(object_cluster_check(f, c, "o", NULL, 5, 2 * PART + LAST), 0);
     container_unref(c);
-}
-
-static void complete__refuses_wrong_parts_and_conditions(void **state)
-{
-    (void)state;
-    object_cluster_run(wrong);
 }
 
 static void aborted(struct object_cluster *f)
@@ -332,12 +309,6 @@ static void aborted(struct object_cluster *f)
     container_unref(c);
 }
 
-static void abort__frees_the_parts(void **state)
-{
-    (void)state;
-    object_cluster_run(aborted);
-}
-
 static void set_quota(struct object_cluster *f, struct container **c, const char *name, const char *bytes)
 {
     struct meta_change    quota = { SLICE("quota-bytes"), slice_str(bytes) };
@@ -346,14 +317,6 @@ static void set_quota(struct object_cluster *f, struct container **c, const char
     assert_int_equal(container_update(f->service, *c, &changes, f->soon, NULL), 0);
     container_unref(*c);
     *c = object_cluster_open(f, name);
-}
-
-static uint64_t bytes_of(struct object_cluster *f, struct container *c)
-{
-    struct shard_stats stats;
-
-    assert_int_equal(container_stats(f->service, c, f->soon, &stats, NULL), 0);
-    return stats.bytes;
 }
 
 static void open_bytes(struct object_cluster *f)
@@ -365,25 +328,19 @@ static void open_bytes(struct object_cluster *f)
     begin(f, c, "o", 0, false, &u);
     begin(f, c, "p", 0, false, &v);
     body(&u, 5);
-    assert_int_equal(bytes_of(f, c), 2 * PART + LAST);
+    assert_int_equal(object_cluster_bytes(f, c), 2 * PART + LAST);
     assert_int_equal(send_part(&v, 1, 6, 0, PART), -EDQUOT);
     assert_int_equal(send_part(&v, 1, 6, 0, 1000), 0);
     assert_int_equal(send_part(&v, 1, 6, 0, 1000), 0);   /* Again: both are stored until the end. */
-    assert_int_equal(bytes_of(f, c), 2 * PART + LAST + 2000);
+    assert_int_equal(object_cluster_bytes(f, c), 2 * PART + LAST + 2000);
     assert_int_equal(abort_upload(&v), 0);
-    assert_int_equal(bytes_of(f, c), 2 * PART + LAST);
+    assert_int_equal(object_cluster_bytes(f, c), 2 * PART + LAST);
     /* What is there already needs no more room. */
     assert_int_equal(complete(&u), 0);
-    assert_int_equal(bytes_of(f, c), 2 * PART + LAST);
+    assert_int_equal(object_cluster_bytes(f, c), 2 * PART + LAST);
     assert_int_equal(object_delete(f->service, c, SLICE("o"), f->soon, NULL), 0);
-    assert_int_equal(bytes_of(f, c), 0);
+    assert_int_equal(object_cluster_bytes(f, c), 0);
     container_unref(c);
-}
-
-static void upload__counts_into_its_container_and_quota(void **state)
-{
-    (void)state;
-    object_cluster_run(open_bytes);
 }
 
 static void versions(struct object_cluster *f)
@@ -413,12 +370,6 @@ static void versions(struct object_cluster *f)
     container_unref(c);
 }
 
-static void complete__in_a_versioned_container_makes_a_version(void **state)
-{
-    (void)state;
-    object_cluster_run(versions);
-}
-
 static void many(struct object_cluster *f)
 {
     struct container *c = object_cluster_container(f, "box", VERSIONING_OFF);
@@ -441,12 +392,6 @@ static void many(struct object_cluster *f)
     object_cluster_collect(f, 8);
     assert_int_equal(object_cluster_blobs(f), 0);
     container_unref(c);
-}
-
-static void complete__of_many_parts_keeps_the_table_apart(void **state)
-{
-    (void)state;
-    object_cluster_run(many);
 }
 
 /* --- Half-done completions. --- */
@@ -536,27 +481,6 @@ static void half_done_versioned(struct object_cluster *f)
     half_done(f, VERSIONING_ENABLED);
 }
 
-static void complete__that_died_is_finished_by_the_next(void **state)
-{
-    (void)state;
-    object_cluster_run(half_done_plain);
-}
-
-static void complete__that_died_among_versions_is_finished_or_judged_anew(void **state)
-{
-    (void)state;
-    object_cluster_run(half_done_versioned);
-}
-
-static struct container *switched(struct object_cluster *f, struct container *c, enum versioning versioning)
-{
-    struct config_changes changes = { .versioning = &versioning };
-
-    assert_int_equal(container_update(f->service, c, &changes, f->soon, NULL), 0);
-    container_unref(c);
-    return object_cluster_open(f, "box");
-}
-
 /* Decided while an object was replaced without a trace; ended when versions are kept. */
 static void enabled_since(struct object_cluster *f, enum versioning before)
 {
@@ -569,7 +493,7 @@ static void enabled_since(struct object_cluster *f, enum versioning before)
     begin(f, c, "o", 0, false, &u);
     body(&u, 5);
     decided(&u);
-    u.c = c = switched(f, c, VERSIONING_ENABLED);
+    u.c = c = object_cluster_switch(f, c, VERSIONING_ENABLED);
     assert_int_equal(complete_as(&u, NULL, &meta, NULL), 0);
     assert_false(meta_is_null(meta));
     assert_true(is_upload(f, c, "o", u.id));
@@ -628,27 +552,21 @@ static void buckets(struct object_cluster *f)
     assert_int_equal(bucket_claim(f->service, domain, name, b, f->soon, &mine, NULL), 0);
 }
 
-static void bucket__name_belongs_to_one_account(void **state)
-{
-    (void)state;
-    object_cluster_run(buckets);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(complete__makes_one_object_of_the_parts),
-        cmocka_unit_test(complete__leaves_parts_that_it_does_not_name),
-        cmocka_unit_test(complete__refuses_wrong_parts_and_conditions),
-        cmocka_unit_test(abort__frees_the_parts),
-        cmocka_unit_test(upload__counts_into_its_container_and_quota),
-        cmocka_unit_test(complete__in_a_versioned_container_makes_a_version),
-        cmocka_unit_test(complete__of_many_parts_keeps_the_table_apart),
-        cmocka_unit_test(complete__that_died_is_finished_by_the_next),
-        cmocka_unit_test(complete__that_died_among_versions_is_finished_or_judged_anew),
+        TEST_CASE("complete__makes_one_object_of_the_parts", .on_objects = whole),
+        TEST_CASE("complete__leaves_parts_that_it_does_not_name", .on_objects = unused),
+        TEST_CASE("complete__refuses_wrong_parts_and_conditions", .on_objects = wrong),
+        TEST_CASE("abort__frees_the_parts", .on_objects = aborted),
+        TEST_CASE("upload__counts_into_its_container_and_quota", .on_objects = open_bytes),
+        TEST_CASE("complete__in_a_versioned_container_makes_a_version", .on_objects = versions),
+        TEST_CASE("complete__of_many_parts_keeps_the_table_apart", .on_objects = many),
+        TEST_CASE("complete__that_died_is_finished_by_the_next", .on_objects = half_done_plain),
+        TEST_CASE("complete__that_died_among_versions_is_finished_or_judged_anew", .on_objects = half_done_versioned),
         cmocka_unit_test(complete__decided_before_versions_were_kept_keeps_what_it_replaces),
-        cmocka_unit_test(copy__leaves_no_lock_or_parts_to_its_next_try),
-        cmocka_unit_test(bucket__name_belongs_to_one_account),
+        TEST_CASE("copy__leaves_no_lock_or_parts_to_its_next_try", .on_objects = copied_under_old_settings),
+        TEST_CASE("bucket__name_belongs_to_one_account", .on_objects = buckets),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,5 @@
 /* What it costs to delete and expire versions, in rows, and what the bulk steps must leave alone. */
+#include "tests/lib/cases.h"
 #include "tests/lib/test.h"
 
 #include "base/counter.h"
@@ -53,14 +54,6 @@ WAITS static struct version_page list(struct object_cluster *f, struct container
                                           &f->arena, &page, NULL),
                      0);
     return page;
-}
-
-WAITS static uint64_t bytes_of(struct object_cluster *f, struct container *c)
-{
-    struct shard_stats stats;
-
-    assert_int_equal(container_stats(f->service, c, f->soon, &stats, NULL), 0);
-    return stats.bytes;
 }
 
 WAITS static void put(struct object_cluster *f, struct container *c, const char *name, uint64_t size)
@@ -174,18 +167,12 @@ WAITS static void one_name(struct object_cluster *f)
         assert_in_range(cost.read, sizes[i], (1 + REPLICAS) * sizes[i] + SLACK);
         assert_in_range(cost.singly, 0, SLACK / 2);
         assert_int_equal(list(f, c).count, 0);
-        assert_int_equal(bytes_of(f, c), 0);
+        assert_int_equal(object_cluster_bytes(f, c), 0);
         struct version_deletion *again = delete_page(f, c, page, false);
         for (uint32_t at = 0; at < page.count; at++)
             assert_int_equal(again[at].rc, -ENOENT);
         container_unref(c);
     }
-}
-
-static void delete__of_a_names_versions_writes_one_row_each(void **state)
-{
-    (void)state;
-    object_cluster_run(one_name);
 }
 
 WAITS static void check_cost(struct object_cluster *f, struct cost before, uint32_t count, uint32_t rows_each)
@@ -209,7 +196,7 @@ WAITS static void lifecycle(struct object_cluster *f)
         struct cost before = cost_now(f);
         assert_int_equal(expire_page(f, c, page), count);
         check_cost(f, before, count, 2);
-        assert_int_equal(bytes_of(f, c), count * ROW_INLINE_MAX);
+        assert_int_equal(object_cluster_bytes(f, c), count * ROW_INLINE_MAX);
         for (uint32_t i = 0; i < count; i++) {
             const char *name = arena_str(&f->arena, page.items[i].name);
             struct version_ref version = replica_ref(page.items[i].meta);
@@ -225,15 +212,9 @@ WAITS static void lifecycle(struct object_cluster *f)
         delete_all(f, c, only(f, page, true), true);
         check_cost(f, before, count, 3);
         assert_int_equal(list(f, c).count, 0);
-        assert_int_equal(bytes_of(f, c), 0);
+        assert_int_equal(object_cluster_bytes(f, c), 0);
         container_unref(c);
     }
-}
-
-static void expiry__of_objects_versions_and_markers_goes_in_bulk(void **state)
-{
-    (void)state;
-    object_cluster_run(lifecycle);
 }
 
 static bool always(void *ctx)
@@ -270,12 +251,6 @@ WAITS static void one_by_one(struct object_cluster *f)
         assert_int_equal(list(f, c).count, 0);
         container_unref(c);
     }
-}
-
-static void delete__of_one_version_does_not_read_the_others(void **state)
-{
-    (void)state;
-    object_cluster_run(one_by_one);
 }
 
 WAITS static void blobs_of_versions(struct object_cluster *f)
@@ -315,12 +290,6 @@ WAITS static void blobs_of_versions(struct object_cluster *f)
     container_unref(c);
 }
 
-static void collection__of_a_versions_blob_does_not_read_the_others(void **state)
-{
-    (void)state;
-    object_cluster_run(blobs_of_versions);
-}
-
 /* --- What is not the plain case. --- */
 
 static int hold(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, uint64_t *expires_s)
@@ -351,14 +320,8 @@ WAITS static void held(struct object_cluster *f)
     assert_int_equal(page.count, 1);
     assert_int_equal(delete_page(f, c, page, true)->rc, -EPERM);
     assert_int_equal(delete_page(f, c, page, false)->rc, -EPERM);
-    assert_int_equal(bytes_of(f, c), 3 * SMALL);
+    assert_int_equal(object_cluster_bytes(f, c), 3 * SMALL);
     container_unref(c);
-}
-
-static void delete__leaves_what_object_lock_holds(void **state)
-{
-    (void)state;
-    object_cluster_run(held);
 }
 
 WAITS static void undelete(struct object_cluster *f)
@@ -377,18 +340,12 @@ WAITS static void undelete(struct object_cluster *f)
     assert_int_equal(object_cluster_check(f, c, "a", NULL, LARGE, LARGE), 0);
     assert_int_equal(object_cluster_check(f, c, "c", NULL, SMALL, SMALL), 0);
     assert_int_equal(list(f, c).count, 2);
-    assert_int_equal(bytes_of(f, c), LARGE + SMALL);
+    assert_int_equal(object_cluster_bytes(f, c), LARGE + SMALL);
     delete_all(f, c, only(f, page, false), true); /* They are current by now. */
     assert_int_equal(list(f, c).count, 0);
     object_cluster_collect(f, 3);
     assert_int_equal(object_cluster_blobs(f), 0);
     container_unref(c);
-}
-
-static void delete__of_current_versions_brings_back_those_before(void **state)
-{
-    (void)state;
-    object_cluster_run(undelete);
 }
 
 WAITS static struct container *switch_to(struct object_cluster *f, struct container *c,
@@ -411,7 +368,7 @@ WAITS static void null_versions(struct object_cluster *f)
     assert_int_equal(expire_page(f, c, list(f, c)), 1);
     assert_int_equal(object_cluster_check(f, c, "o", &null, SMALL, SMALL), 0);
     delete_all(f, c, list(f, c), false);
-    assert_int_equal(bytes_of(f, c), 0);
+    assert_int_equal(object_cluster_bytes(f, c), 0);
     put(f, c, "kept", SMALL);
     c = switch_to(f, c, VERSIONING_SUSPENDED);
     put(f, c, "null", SMALL + 1);
@@ -419,7 +376,7 @@ WAITS static void null_versions(struct object_cluster *f)
     struct version_page markers = only(f, list(f, c), true);
     assert_true(markers.count == 2 && markers.items[0].meta->null_version &&
                 markers.items[1].meta->null_version);
-    assert_int_equal(bytes_of(f, c), SMALL);
+    assert_int_equal(object_cluster_bytes(f, c), SMALL);
     container_unref(c);
 }
 
@@ -457,18 +414,6 @@ WAITS static void changed_since_listing(struct object_cluster *f)
     container_unref(c);
 }
 
-static void expiry__spares_a_version_that_has_changed_since_its_listing(void **state)
-{
-    (void)state;
-    object_cluster_run(changed_since_listing);
-}
-
-static void expiry__keeps_one_null_version(void **state)
-{
-    (void)state;
-    object_cluster_run(null_versions);
-}
-
 WAITS static void during_cut(struct object_cluster *f)
 {
     struct container *c = object_cluster_container(f, "box", VERSIONING_ENABLED);
@@ -488,24 +433,19 @@ WAITS static void during_cut(struct object_cluster *f)
     container_unref(c);
 }
 
-static void delete__leaves_a_cut_whole(void **state)
-{
-    (void)state;
-    object_cluster_run(during_cut);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(delete__of_a_names_versions_writes_one_row_each),
-        cmocka_unit_test(expiry__of_objects_versions_and_markers_goes_in_bulk),
-        cmocka_unit_test(delete__of_one_version_does_not_read_the_others),
-        cmocka_unit_test(collection__of_a_versions_blob_does_not_read_the_others),
-        cmocka_unit_test(delete__leaves_what_object_lock_holds),
-        cmocka_unit_test(delete__of_current_versions_brings_back_those_before),
-        cmocka_unit_test(expiry__spares_a_version_that_has_changed_since_its_listing),
-        cmocka_unit_test(expiry__keeps_one_null_version),
-        cmocka_unit_test(delete__leaves_a_cut_whole),
+        TEST_CASE("delete__of_a_names_versions_writes_one_row_each", .on_objects = one_name),
+        TEST_CASE("expiry__of_objects_versions_and_markers_goes_in_bulk", .on_objects = lifecycle),
+        TEST_CASE("delete__of_one_version_does_not_read_the_others", .on_objects = one_by_one),
+        TEST_CASE("collection__of_a_versions_blob_does_not_read_the_others", .on_objects = blobs_of_versions),
+        TEST_CASE("delete__leaves_what_object_lock_holds", .on_objects = held),
+        TEST_CASE("delete__of_current_versions_brings_back_those_before", .on_objects = undelete),
+        TEST_CASE("expiry__spares_a_version_that_has_changed_since_its_listing",
+                  .on_objects = changed_since_listing),
+        TEST_CASE("expiry__keeps_one_null_version", .on_objects = null_versions),
+        TEST_CASE("delete__leaves_a_cut_whole", .on_objects = during_cut),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

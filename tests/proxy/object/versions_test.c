@@ -1,4 +1,5 @@
 /* tests/proxy/object/versions_test.c - versions, delete markers, object lock, over real rows and blobs. */
+#include "tests/lib/cases.h"
 #include "tests/lib/test.h"
 
 #include <stdio.h>
@@ -45,14 +46,6 @@ static int current(struct object_cluster *f, struct container *c, const char *na
     return object_read(f->service, c, slice_str(name), ROW_META, f->soon, &f->arena, o, NULL);
 }
 
-static uint64_t bytes_of(struct object_cluster *f, struct container *c)
-{
-    struct shard_stats stats;
-
-    assert_int_equal(container_stats(f->service, c, f->soon, &stats, NULL), 0);
-    return stats.bytes;
-}
-
 /* --- Versions come and go. --- */
 
 static void overwrite(struct object_cluster *f)
@@ -72,7 +65,7 @@ static void overwrite(struct object_cluster *f)
     assert_int_equal(object_cluster_check(f, c, "o", NULL, 3, SMALL), 0);
     assert_int_equal(object_cluster_check(f, c, "o", &va, 1, SMALL), 0);
     assert_int_equal(object_cluster_check(f, c, "o", &vb, 2, BIG), 0);
-    assert_int_equal(bytes_of(f, c), BIG + 2 * SMALL);
+    assert_int_equal(object_cluster_bytes(f, c), BIG + 2 * SMALL);
     /* The middle one goes for good, and its blob with it. */
     assert_int_equal(erase(f, c, "o", &vb, NULL), 0);
     assert_int_equal(erase(f, c, "o", &vb, NULL), -ENOENT);
@@ -84,22 +77,16 @@ static void overwrite(struct object_cluster *f)
     assert_int_equal(object_cluster_check(f, c, "o", NULL, 1, SMALL), 0);
     assert_int_equal(object_cluster_check(f, c, "o", &va, 1, SMALL), 0);
     assert_int_equal(object_cluster_check(f, c, "o", &vd, 3, SMALL), -ENOENT);
-    assert_int_equal(bytes_of(f, c), SMALL);   /* Its own row is still there, but it counts once. */
+    assert_int_equal(object_cluster_bytes(f, c), SMALL);   /* Its own row is still there, but it counts once. */
     assert_int_equal(object_cluster_put(f, c, "o", 4, BIG, NULL, &d), 0);
     vd = ref_of(d);
-    assert_int_equal(bytes_of(f, c), SMALL + BIG);
+    assert_int_equal(object_cluster_bytes(f, c), SMALL + BIG);
     assert_int_equal(erase(f, c, "o", &vd, NULL), 0);
-    assert_int_equal(bytes_of(f, c), SMALL);
+    assert_int_equal(object_cluster_bytes(f, c), SMALL);
     assert_int_equal(erase(f, c, "o", &va, NULL), 0);
     assert_int_equal(object_cluster_check(f, c, "o", NULL, 1, SMALL), -ENOENT);
-    assert_int_equal(bytes_of(f, c), 0);
+    assert_int_equal(object_cluster_bytes(f, c), 0);
     container_unref(c);
-}
-
-static void put__keeps_what_it_replaces(void **state)
-{
-    (void)state;
-    object_cluster_run(overwrite);
 }
 
 static void restored(struct object_cluster *f)
@@ -125,12 +112,6 @@ static void restored(struct object_cluster *f)
     assert_int_equal(object_cluster_blobs(f), 0);
     assert_int_equal(object_cluster_check(f, c, "o", NULL, 3, SMALL), 0);
     container_unref(c);
-}
-
-static void delete__of_the_current_version_brings_back_the_one_before(void **state)
-{
-    (void)state;
-    object_cluster_run(restored);
 }
 
 static void markers(struct object_cluster *f)
@@ -167,22 +148,7 @@ static void markers(struct object_cluster *f)
     container_unref(c);
 }
 
-static void delete__adds_a_marker_that_can_be_removed(void **state)
-{
-    (void)state;
-    object_cluster_run(markers);
-}
-
 /* --- Null versions. --- */
-
-static struct container *switch_to(struct object_cluster *f, struct container *c, enum versioning versioning)
-{
-    struct config_changes changes = { .versioning = &versioning };
-
-    assert_int_equal(container_update(f->service, c, &changes, f->soon, NULL), 0);
-    container_unref(c);
-    return object_cluster_open(f, "box");
-}
 
 static void nulls(struct object_cluster *f)
 {
@@ -194,14 +160,14 @@ static void nulls(struct object_cluster *f)
 
     assert_int_equal(object_cluster_put(f, c, "o", 1, BIG, NULL, NULL), 0);
     assert_int_equal(object_cluster_check(f, c, "o", &null, 1, BIG), 0);
-    c = switch_to(f, c, VERSIONING_ENABLED);
+    c = object_cluster_switch(f, c, VERSIONING_ENABLED);
     assert_int_equal(container_update(f->service, c, &undo, f->soon, NULL), -EINVAL);
     assert_int_equal(object_cluster_put(f, c, "o", 2, SMALL, NULL, &b), 0);
     vb = ref_of(b);
     object_cluster_collect(f, 3);
     assert_int_equal(object_cluster_check(f, c, "o", &null, 1, BIG), 0);
     /* A null version that is written while suspended takes the place of the archived one. */
-    c = switch_to(f, c, VERSIONING_SUSPENDED);
+    c = object_cluster_switch(f, c, VERSIONING_SUSPENDED);
     assert_int_equal(object_cluster_put(f, c, "o", 3, SMALL, NULL, &d), 0);
     assert_true(d->null_version);
     assert_int_equal(object_cluster_check(f, c, "o", &null, 3, SMALL), 0);
@@ -210,9 +176,9 @@ static void nulls(struct object_cluster *f)
     assert_int_equal(object_cluster_blobs(f), 0);
     assert_int_equal(object_cluster_put(f, c, "o", 4, SMALL, NULL, NULL), 0);
     assert_int_equal(object_cluster_check(f, c, "o", &null, 4, SMALL), 0);
-    assert_int_equal(bytes_of(f, c), 2 * SMALL);
+    assert_int_equal(object_cluster_bytes(f, c), 2 * SMALL);
     /* It is archived once versions are kept again, and found by its name. */
-    c = switch_to(f, c, VERSIONING_ENABLED);
+    c = object_cluster_switch(f, c, VERSIONING_ENABLED);
     assert_int_equal(object_cluster_put(f, c, "o", 5, SMALL, NULL, &d), 0);
     assert_int_equal(object_cluster_check(f, c, "o", &null, 4, SMALL), 0);
     struct version_ref vd = ref_of(d);
@@ -222,12 +188,6 @@ static void nulls(struct object_cluster *f)
     assert_int_equal(object_cluster_check(f, c, "o", &null, 4, SMALL), -ENOENT);
     assert_int_equal(object_cluster_check(f, c, "o", NULL, 2, SMALL), 0);
     container_unref(c);
-}
-
-static void null_version__is_one_and_follows_the_states_of_versioning(void **state)
-{
-    (void)state;
-    object_cluster_run(nulls);
 }
 
 /* --- Conditions, metadata. --- */
@@ -249,12 +209,6 @@ static void conditions(struct object_cluster *f)
     assert_int_equal(object_cluster_put(f, c, "o", 2, SMALL, &missing, NULL), 0);
     assert_int_equal(object_delete_version(f->service, c, SLICE("none"), &d, f->soon, &f->arena, &deleted, NULL), -ENOENT);
     container_unref(c);
-}
-
-static void conditions__see_through_delete_markers(void **state)
-{
-    (void)state;
-    object_cluster_run(conditions);
 }
 
 static int set_type(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, uint64_t *expires_s)
@@ -284,12 +238,6 @@ static void edits(struct object_cluster *f)
     assert_int_equal(object_cluster_check(f, c, "o", &va, 1, BIG), 0);
     assert_int_equal(object_update(f->service, c, SLICE("none"), set_type, "x", f->soon, &f->arena, NULL), -ENOENT);
     container_unref(c);
-}
-
-static void update__changes_just_that_version(void **state)
-{
-    (void)state;
-    object_cluster_run(edits);
 }
 
 /* --- Listing. --- */
@@ -327,7 +275,7 @@ static void listing(struct object_cluster *f)
 
     assert_int_equal(object_cluster_put(f, c, "b", 1, 1, NULL, NULL), 0);
     assert_page(f, c, all, "b*=1", false, NULL);
-    c = switch_to(f, c, VERSIONING_ENABLED);
+    c = object_cluster_switch(f, c, VERSIONING_ENABLED);
     assert_int_equal(object_cluster_put(f, c, "b", 1, 2, NULL, NULL), 0);
     assert_int_equal(object_cluster_put(f, c, "b", 1, 3, NULL, NULL), 0);
     assert_int_equal(object_cluster_put(f, c, "a", 1, 4, NULL, NULL), 0);
@@ -372,12 +320,6 @@ static void listing(struct object_cluster *f)
     r.limit = 2;
     assert_page(f, c, r, "d/1*=6 d/1=5", true, NULL);
     container_unref(c);
-}
-
-static void list__shows_versions_newest_first(void **state)
-{
-    (void)state;
-    object_cluster_run(listing);
 }
 
 /* --- Object lock. --- */
@@ -436,12 +378,6 @@ static void locked(struct object_cluster *f)
     container_unref(c);
 }
 
-static void lock__holds_versions(void **state)
-{
-    (void)state;
-    object_cluster_run(locked);
-}
-
 /* --- Half-done things. --- */
 
 /* Leaves the head as a deleter does that dies after its first step. */
@@ -474,12 +410,6 @@ static void dying(struct object_cluster *f)
     container_unref(c);
 }
 
-static void delete__of_a_dead_deleter_is_finished_by_the_next_writer(void **state)
-{
-    (void)state;
-    object_cluster_run(dying);
-}
-
 static void erased_first(struct object_cluster *f)
 {
     struct container  *c = object_cluster_container(f, "box", VERSIONING_ENABLED);
@@ -499,12 +429,6 @@ static void erased_first(struct object_cluster *f)
     assert_int_equal(object_cluster_check(f, c, "o", &vb, 2, SMALL), -ENOENT);
     assert_int_equal(object_cluster_check(f, c, "o", NULL, 3, SMALL), 0);
     container_unref(c);
-}
-
-static void put__over_a_version_whose_row_is_erased_finishes_its_deletion(void **state)
-{
-    (void)state;
-    object_cluster_run(erased_first);
 }
 
 static void version__is_parsed_strictly(void **state)
@@ -548,26 +472,20 @@ static void missed(struct object_cluster *f)
     container_unref(c);
 }
 
-static void version__without_a_row_may_have_become_the_head(void **state)
-{
-    (void)state;
-    object_cluster_run(missed);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(put__keeps_what_it_replaces),
-        cmocka_unit_test(delete__of_the_current_version_brings_back_the_one_before),
-        cmocka_unit_test(delete__adds_a_marker_that_can_be_removed),
-        cmocka_unit_test(null_version__is_one_and_follows_the_states_of_versioning),
-        cmocka_unit_test(conditions__see_through_delete_markers),
-        cmocka_unit_test(update__changes_just_that_version),
-        cmocka_unit_test(list__shows_versions_newest_first),
-        cmocka_unit_test(lock__holds_versions),
-        cmocka_unit_test(delete__of_a_dead_deleter_is_finished_by_the_next_writer),
-        cmocka_unit_test(put__over_a_version_whose_row_is_erased_finishes_its_deletion),
-        cmocka_unit_test(version__without_a_row_may_have_become_the_head),
+        TEST_CASE("put__keeps_what_it_replaces", .on_objects = overwrite),
+        TEST_CASE("delete__of_the_current_version_brings_back_the_one_before", .on_objects = restored),
+        TEST_CASE("delete__adds_a_marker_that_can_be_removed", .on_objects = markers),
+        TEST_CASE("null_version__is_one_and_follows_the_states_of_versioning", .on_objects = nulls),
+        TEST_CASE("conditions__see_through_delete_markers", .on_objects = conditions),
+        TEST_CASE("update__changes_just_that_version", .on_objects = edits),
+        TEST_CASE("list__shows_versions_newest_first", .on_objects = listing),
+        TEST_CASE("lock__holds_versions", .on_objects = locked),
+        TEST_CASE("delete__of_a_dead_deleter_is_finished_by_the_next_writer", .on_objects = dying),
+        TEST_CASE("put__over_a_version_whose_row_is_erased_finishes_its_deletion", .on_objects = erased_first),
+        TEST_CASE("version__without_a_row_may_have_become_the_head", .on_objects = missed),
         cmocka_unit_test(version__is_parsed_strictly),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

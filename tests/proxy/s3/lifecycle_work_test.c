@@ -1,5 +1,6 @@
 /* tests/proxy/s3/lifecycle_work_test.c - the index of buckets with rules, its leases, and passes of the worker, on a cluster
  * of real rows and blobs. */
+#include "tests/lib/cases.h"
 #include "tests/lib/test.h"
 
 #include "proxy/s3/lifecycle_index.h"
@@ -39,12 +40,6 @@ WAITS static void index_task(struct object_cluster *f)
     assert_int_equal(entries(f, &list), 1);
 }
 
-static void index__entry_noted_again_is_not_dropped(void **state)
-{
-    (void)state;
-    object_cluster_run(index_task);
-}
-
 WAITS static int take(struct object_cluster *f, struct slice name, uint64_t holder, uint64_t now, uint64_t interval)
 {
     return lifecycle_lease_take(f->service, name, holder, now, interval, f->soon, &f->arena, NULL);
@@ -68,12 +63,6 @@ WAITS static void lease_task(struct object_cluster *f)
     assert_int_equal(lifecycle_lease_give(f->service, name, 2, end, true, f->soon, &f->arena, NULL), 0);
     assert_int_equal(take(f, name, 3, end + SECOND_US, 2 * SECOND_US), -E_CONFLICT);   /* Done just now. */
     assert_int_equal(take(f, name, 3, end + 2 * SECOND_US, 2 * SECOND_US), 0);
-}
-
-static void lease__is_one_holders_until_it_runs_out(void **state)
-{
-    (void)state;
-    object_cluster_run(lease_task);
 }
 
 #define RULES \
@@ -105,12 +94,6 @@ WAITS static void pass_task(struct object_cluster *f)
     assert_int_equal(object_cluster_check(f, c, "go/away", NULL, 1, 100), -ENOENT);
     assert_int_equal(object_cluster_check(f, c, "stays", NULL, 2, 100), 0);
     container_unref(c);
-}
-
-static void pass__removes_what_is_due_and_nothing_else(void **state)
-{
-    (void)state;
-    object_cluster_run(pass_task);
 }
 
 #define MOVES \
@@ -164,19 +147,13 @@ WAITS static void moves_task(struct object_cluster *f)
     container_unref(c);
 }
 
-static void pass__leaves_long_moves_to_the_next(void **state)
-{
-    (void)state;
-    object_cluster_run(moves_task);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(index__entry_noted_again_is_not_dropped),
-        cmocka_unit_test(lease__is_one_holders_until_it_runs_out),
-        cmocka_unit_test(pass__removes_what_is_due_and_nothing_else),
-        cmocka_unit_test(pass__leaves_long_moves_to_the_next),
+        TEST_CASE("index__entry_noted_again_is_not_dropped", .on_objects = index_task),
+        TEST_CASE("lease__is_one_holders_until_it_runs_out", .on_objects = lease_task),
+        TEST_CASE("pass__removes_what_is_due_and_nothing_else", .on_objects = pass_task),
+        TEST_CASE("pass__leaves_long_moves_to_the_next", .on_objects = moves_task),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -114,30 +114,23 @@ WAITS static int get(struct world *w, uint32_t blob, uint32_t segment, uint32_t 
     return 0;
 }
 
-static void run(void (*fn)(void *))
+static void run(void **task)
 {
     struct world w = { .t = test_env_new() };
 
     hlc_init(&w.hlc, &w.t->env);
     snprintf(w.path, sizeof w.path, "%s/d", w.t->dir);
-    test_env_run(w.t, fn, &w);
+    test_env_run(w.t, (task_fn)*task, &w);
     test_env_free(w.t);
 }
 
-#define CASE(name)                                     \
-    static void name##_task(void *arg);                \
-    static void name(void **state)                     \
-    {                                                  \
-        (void)state;                                   \
-        run(name##_task);                              \
-    }                                                  \
-    static void name##_task(void *arg)
+#define CASE(name) { #name, run, NULL, NULL, (void *)(name) }
 
 static const uint32_t sizes[] = { 1, 511, 4096, 65023, 65024, 65025, 65535, 65536, 65537, 70000, 131072, 262144, 262143,
                                   1048575, 1048576 };
 enum { SIZES = sizeof sizes / sizeof *sizes };
 
-CASE(blob_store__sizes_and_ranges)
+static void blob_store__sizes_and_ranges(void *arg)
 {
     struct world *w = arg;
 
@@ -163,7 +156,7 @@ CASE(blob_store__sizes_and_ranges)
     device_close(w->device);
 }
 
-CASE(blob_store__synced_survives_a_crash)
+static void blob_store__synced_survives_a_crash(void *arg)
 {
     struct world     *w = arg;
     struct blob_usage usage;
@@ -189,7 +182,7 @@ CASE(blob_store__synced_survives_a_crash)
     device_close(w->device);
 }
 
-CASE(blob_store__repeated_writes_count_once)
+static void blob_store__repeated_writes_count_once(void *arg)
 {
     struct world     *w = arg;
     struct blob_usage before, after;
@@ -211,7 +204,7 @@ CASE(blob_store__repeated_writes_count_once)
     device_close(w->device);
 }
 
-CASE(blob_store__index_is_rebuilt_behind_damage)
+static void blob_store__index_is_rebuilt_behind_damage(void *arg)
 {
     struct world *w = arg;
     char          command[512];
@@ -234,7 +227,7 @@ CASE(blob_store__index_is_rebuilt_behind_damage)
 }
 
 /* Records of 20,000 bytes: 24,576 with header and padding, the first at 4096. */
-CASE(blob_store__unreadable_sectors_at_start_cost_only_their_chunks)
+static void blob_store__unreadable_sectors_at_start_cost_only_their_chunks(void *arg)
 {
     struct world *w = arg;
     char          command[512];
@@ -282,7 +275,7 @@ static void relabel(const struct world *w, long position, uint8_t version)
 }
 
 /* A drive that a later version wrote to is not for this one; what it did not understand is still there afterwards. */
-CASE(blob_store__a_later_versions_record_is_no_damage)
+static void blob_store__a_later_versions_record_is_no_damage(void *arg)
 {
     struct world *w = arg;
     char          old[128];
@@ -303,7 +296,7 @@ CASE(blob_store__a_later_versions_record_is_no_damage)
     device_close(w->device);
 }
 
-CASE(blob_store__unreadable_sectors_that_the_index_names_are_dropped)
+static void blob_store__unreadable_sectors_that_the_index_names_are_dropped(void *arg)
 {
     struct world *w = arg;
     char          command[512];
@@ -330,7 +323,7 @@ CASE(blob_store__unreadable_sectors_that_the_index_names_are_dropped)
     device_close(w->device);
 }
 
-CASE(blob_store__a_drive_with_many_unreadable_sectors_stays_out)
+static void blob_store__a_drive_with_many_unreadable_sectors_stays_out(void *arg)
 {
     struct world *w = arg;
     char          command[512];
@@ -354,7 +347,7 @@ CASE(blob_store__a_drive_with_many_unreadable_sectors_stays_out)
     assert_int_equal(reopen_code(w), -EIO);
 }
 
-CASE(blob_store__rot_is_quarantined_and_the_device_stays)
+static void blob_store__rot_is_quarantined_and_the_device_stays(void *arg)
 {
     struct world    *w = arg;
     struct blob_lost lost;
@@ -382,7 +375,7 @@ CASE(blob_store__rot_is_quarantined_and_the_device_stays)
     device_close(w->device);
 }
 
-CASE(blob_store__a_lost_sector_is_quarantined_but_a_dead_drive_fails)
+static void blob_store__a_lost_sector_is_quarantined_but_a_dead_drive_fails(void *arg)
 {
     struct world *w = arg;
 
@@ -405,7 +398,7 @@ CASE(blob_store__a_lost_sector_is_quarantined_but_a_dead_drive_fails)
     device_close(w->device);
 }
 
-CASE(blob_store__failed_sync_is_final)
+static void blob_store__failed_sync_is_final(void *arg)
 {
     struct world *w = arg;
 
@@ -450,7 +443,7 @@ WAITS static int peek(struct world *w, uint32_t blob, uint32_t offset)
     return 0;
 }
 
-CASE(blob_store__peeks_remember_places_until_they_change)
+static void blob_store__peeks_remember_places_until_they_change(void *arg)
 {
     struct world *w = arg;
     int64_t       hinted = counter_value("blob_peeks_hinted");
@@ -479,7 +472,7 @@ CASE(blob_store__peeks_remember_places_until_they_change)
     device_close(w->device);
 }
 
-CASE(blob_store__deleted_space_comes_back)
+static void blob_store__deleted_space_comes_back(void *arg)
 {
     struct world *w = arg;
     uint32_t      chunks, before;
@@ -513,7 +506,7 @@ CASE(blob_store__deleted_space_comes_back)
     device_close(w->device);
 }
 
-CASE(blob_store__a_dead_active_volume_is_sealed)
+static void blob_store__a_dead_active_volume_is_sealed(void *arg)
 {
     struct world     *w = arg;
     struct blob_usage usage;
@@ -535,7 +528,7 @@ CASE(blob_store__a_dead_active_volume_is_sealed)
     device_close(w->device);
 }
 
-CASE(blob_store__full_disk_keeps_reading_and_its_sources)
+static void blob_store__full_disk_keeps_reading_and_its_sources(void *arg)
 {
     struct world *w = arg;
     uint32_t      chunks, count;
@@ -598,7 +591,7 @@ WAITS static void check_the_rest(struct world *w)
         assert_int_equal(get(w, i, 0, 0, 0, 400000), i % 4 ? 0 : -ENOENT);
 }
 
-CASE(blob_store__holes_return_space_on_a_full_drive)
+static void blob_store__holes_return_space_on_a_full_drive(void *arg)
 {
     struct world     *w = arg;
     struct blob_usage usage;
@@ -621,7 +614,7 @@ CASE(blob_store__holes_return_space_on_a_full_drive)
     device_close(w->device);
 }
 
-CASE(blob_store__a_resting_drive_keeps_little_unused_space)
+static void blob_store__a_resting_drive_keeps_little_unused_space(void *arg)
 {
     struct world *w = arg;
 
@@ -643,7 +636,7 @@ CASE(blob_store__a_resting_drive_keeps_little_unused_space)
     device_close(w->device);
 }
 
-CASE(blob_store__a_drive_without_room_for_its_index_is_given_some)
+static void blob_store__a_drive_without_room_for_its_index_is_given_some(void *arg)
 {
     struct world *w = arg;
 
@@ -658,7 +651,7 @@ CASE(blob_store__a_drive_without_room_for_its_index_is_given_some)
     device_close(w->device);
 }
 
-CASE(blob_store__without_holes_a_nearly_full_drive_compacts_more)
+static void blob_store__without_holes_a_nearly_full_drive_compacts_more(void *arg)
 {
     struct world *w = arg;
     bool          done = true;
@@ -676,7 +669,7 @@ CASE(blob_store__without_holes_a_nearly_full_drive_compacts_more)
     device_close(w->device);
 }
 
-CASE(blob_store__compaction_gives_way_to_holes_on_a_nearly_full_drive)
+static void blob_store__compaction_gives_way_to_holes_on_a_nearly_full_drive(void *arg)
 {
     struct world *w = arg;
     uint32_t      chunks;
@@ -721,7 +714,7 @@ static uint32_t open_data_files(void)
     return count;
 }
 
-CASE(blob_store__few_files_are_open_however_many_there_are)
+static void blob_store__few_files_are_open_however_many_there_are(void *arg)
 {
     struct world *w = arg;
     uint32_t      chunks;
@@ -750,7 +743,7 @@ CASE(blob_store__few_files_are_open_however_many_there_are)
 }
 
 /* Its chunks must not pass for deleted or rotten: the drive may only have been unmounted. */
-CASE(blob_store__a_closed_file_that_is_gone_or_another_fails_the_drive)
+static void blob_store__a_closed_file_that_is_gone_or_another_fails_the_drive(void *arg)
 {
     struct world *w = arg;
     char          first[256], second[256], aside[256];
@@ -775,7 +768,7 @@ CASE(blob_store__a_closed_file_that_is_gone_or_another_fails_the_drive)
     device_close(w->device);
 }
 
-CASE(blob_store__holes_are_never_punched_into_another_file)
+static void blob_store__holes_are_never_punched_into_another_file(void *arg)
 {
     struct world *w = arg;
     char          first[256], second[256];
@@ -794,7 +787,7 @@ CASE(blob_store__holes_are_never_punched_into_another_file)
     device_close(w->device);
 }
 
-CASE(blob_store__a_damaged_header_is_found_without_a_read)
+static void blob_store__a_damaged_header_is_found_without_a_read(void *arg)
 {
     struct world *w = arg;
     char          first[256];
@@ -813,7 +806,7 @@ CASE(blob_store__a_damaged_header_is_found_without_a_read)
     device_close(w->device);
 }
 
-CASE(blob_store__limits)
+static void blob_store__limits(void *arg)
 {
     struct world        *w = arg;
     struct volume_record r = { .fragment = 0, .k = 1, .m = 0, .unit = CHUNK_BYTES_MAX, .length = 10, .segment_bytes = 10 };
@@ -839,7 +832,7 @@ CASE(blob_store__limits)
     device_close(w->device);
 }
 
-CASE(device__identity)
+static void device__identity(void *arg)
 {
     struct world *w = arg;
     char          command[512];
@@ -865,32 +858,32 @@ CASE(device__identity)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(blob_store__sizes_and_ranges),
-        cmocka_unit_test(blob_store__synced_survives_a_crash),
-        cmocka_unit_test(blob_store__repeated_writes_count_once),
-        cmocka_unit_test(blob_store__index_is_rebuilt_behind_damage),
-        cmocka_unit_test(blob_store__a_later_versions_record_is_no_damage),
-        cmocka_unit_test(blob_store__unreadable_sectors_at_start_cost_only_their_chunks),
-        cmocka_unit_test(blob_store__unreadable_sectors_that_the_index_names_are_dropped),
-        cmocka_unit_test(blob_store__a_drive_with_many_unreadable_sectors_stays_out),
-        cmocka_unit_test(blob_store__rot_is_quarantined_and_the_device_stays),
-        cmocka_unit_test(blob_store__a_lost_sector_is_quarantined_but_a_dead_drive_fails),
-        cmocka_unit_test(blob_store__failed_sync_is_final),
-        cmocka_unit_test(blob_store__peeks_remember_places_until_they_change),
-        cmocka_unit_test(blob_store__deleted_space_comes_back),
-        cmocka_unit_test(blob_store__a_dead_active_volume_is_sealed),
-        cmocka_unit_test(blob_store__full_disk_keeps_reading_and_its_sources),
-        cmocka_unit_test(blob_store__holes_return_space_on_a_full_drive),
-        cmocka_unit_test(blob_store__a_resting_drive_keeps_little_unused_space),
-        cmocka_unit_test(blob_store__a_drive_without_room_for_its_index_is_given_some),
-        cmocka_unit_test(blob_store__without_holes_a_nearly_full_drive_compacts_more),
-        cmocka_unit_test(blob_store__compaction_gives_way_to_holes_on_a_nearly_full_drive),
-        cmocka_unit_test(blob_store__few_files_are_open_however_many_there_are),
-        cmocka_unit_test(blob_store__a_closed_file_that_is_gone_or_another_fails_the_drive),
-        cmocka_unit_test(blob_store__holes_are_never_punched_into_another_file),
-        cmocka_unit_test(blob_store__a_damaged_header_is_found_without_a_read),
-        cmocka_unit_test(blob_store__limits),
-        cmocka_unit_test(device__identity),
+        CASE(blob_store__sizes_and_ranges),
+        CASE(blob_store__synced_survives_a_crash),
+        CASE(blob_store__repeated_writes_count_once),
+        CASE(blob_store__index_is_rebuilt_behind_damage),
+        CASE(blob_store__a_later_versions_record_is_no_damage),
+        CASE(blob_store__unreadable_sectors_at_start_cost_only_their_chunks),
+        CASE(blob_store__unreadable_sectors_that_the_index_names_are_dropped),
+        CASE(blob_store__a_drive_with_many_unreadable_sectors_stays_out),
+        CASE(blob_store__rot_is_quarantined_and_the_device_stays),
+        CASE(blob_store__a_lost_sector_is_quarantined_but_a_dead_drive_fails),
+        CASE(blob_store__failed_sync_is_final),
+        CASE(blob_store__peeks_remember_places_until_they_change),
+        CASE(blob_store__deleted_space_comes_back),
+        CASE(blob_store__a_dead_active_volume_is_sealed),
+        CASE(blob_store__full_disk_keeps_reading_and_its_sources),
+        CASE(blob_store__holes_return_space_on_a_full_drive),
+        CASE(blob_store__a_resting_drive_keeps_little_unused_space),
+        CASE(blob_store__a_drive_without_room_for_its_index_is_given_some),
+        CASE(blob_store__without_holes_a_nearly_full_drive_compacts_more),
+        CASE(blob_store__compaction_gives_way_to_holes_on_a_nearly_full_drive),
+        CASE(blob_store__few_files_are_open_however_many_there_are),
+        CASE(blob_store__a_closed_file_that_is_gone_or_another_fails_the_drive),
+        CASE(blob_store__holes_are_never_punched_into_another_file),
+        CASE(blob_store__a_damaged_header_is_found_without_a_read),
+        CASE(blob_store__limits),
+        CASE(device__identity),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -44,16 +44,14 @@ static void edges_task(void *arg)
 }
 
 /* Longer than one blob. */
-static void many_task(void *arg)
+static void many_task(struct world *w)
 {
-    struct world *w = arg;
     Rs__Extent  **e;
     size_t        n;
     uint64_t      size = 2 * (uint64_t)BLOB_SIZE_MAX + 4321;
     uint32_t      before = 0, after = 0;
     int           rc;
 
-    setup(w);
     rc = put(w, size, 0, &e, &n);
     assert_int_equal(rc, 0);
     assert_int_equal(n, 3);
@@ -75,7 +73,6 @@ static void many_task(void *arg)
     }
     assert_true(before > 0 && after == 0);
     assert_int_equal(get(w, e, n, 0, 10), -E_UNAVAILABLE);
-    teardown(w);
 }
 
 /* Every pattern of m lost devices, seen as down, and answering with errors. */
@@ -117,9 +114,8 @@ static void losses_task(void *arg)
 }
 
 /* Devices that leave while a blob is written. */
-static void midway_task(void *arg)
+static void midway_task(struct world *w)
 {
-    struct world       *w = arg;
     struct shard        shard = { .id = { 9 } };
     struct blob_writer *writer;
     Rs__Extent        **e;
@@ -127,7 +123,6 @@ static void midway_task(void *arg)
     struct error        err = { 0 };
     int                 rc = 0;
 
-    setup(w);
     blob_client_strict(w->client, true);
     for (uint32_t lost = 0; lost <= 2; lost++) {
         assert_int_equal(blob_writer_new(w->client, &w->policy, &shard, slice_str("o"), soon(w), &writer, &err), 0);
@@ -166,17 +161,14 @@ static void midway_task(void *arg)
         w->down[0] = w->down[1] = false;
         assert_int_equal(get(w, e, n, 0, 5 << 20), 0);
     }
-    teardown(w);
 }
 
 /* Devices that fail, or are full, and are not known to: what is still here goes elsewhere, all of it. */
-static void moved_task(void *arg)
+static void moved_task(struct world *w)
 {
-    struct world *w = arg;
     Rs__Extent  **e;
     size_t        n;
 
-    setup(w);
     for (uint32_t i = 0; i < 16; i++) {   /* Blobs are everywhere. */
         uint32_t bad = i % w->devices, full = (i + 3) % w->devices;
 
@@ -199,17 +191,14 @@ static void moved_task(void *arg)
         w->device[full]->full = false;
         w->t->ahead += 10 * NS_PER_S;
     }
-    teardown(w);
 }
 
 /* A device that hangs costs each read a moment, and never more because of those before. */
-static void hanging_task(void *arg)
+static void hanging_task(struct world *w)
 {
-    struct world *w = arg;
     Rs__Extent  **e;
     size_t        n;
 
-    setup(w);
     assert_int_equal(put(w, 3000, 0, &e, &n), 0);
     snprintf(w->t->slow, sizeof w->t->slow, "/d%u/", e[0]->devices[0]);
     for (int i = 0; i < 40; i++) {
@@ -219,7 +208,6 @@ static void hanging_task(void *arg)
         assert_true(env_now(&w->t->env) - begun < NS_PER_S);
     }
     w->t->slow[0] = '\0';
-    teardown(w);
 }
 
 /* Once it is known to be slow, a device is neither asked nor given anything, unless there are too few others. */
@@ -288,14 +276,12 @@ static void rot_task(void *arg)
 }
 
 /* A writer that goes away leaves nothing that counts as stored. */
-static void abandoned_task(void *arg)
+static void abandoned_task(struct world *w)
 {
-    struct world       *w = arg;
     struct shard        shard = { .id = { 9 } };
     struct blob_writer *writer;
     struct error        err = { 0 };
 
-    setup(w);
     for (uint32_t pieces = 0; pieces < 70; pieces += 23) {
         assert_int_equal(blob_writer_new(w->client, &w->policy, &shard, slice_str("o"), soon(w), &writer, &err), 0);
         for (uint32_t i = 0; i < pieces; i++) {
@@ -314,7 +300,6 @@ static void abandoned_task(void *arg)
         blob_store_usage(w->device[d]->blobs, &u);
         assert_int_equal(u.live_bytes, 0);
     }
-    teardown(w);
 }
 
 /* The deletion of a failed try can arrive after the next try. Here the failed one simply comes last. */
@@ -351,20 +336,17 @@ static void retried_task(void *arg)
     teardown(w);
 }
 
-static void full_task(void *arg)
+static void full_task(struct world *w)
 {
-    struct world *w = arg;
     Rs__Extent  **e;
     size_t        n;
 
-    setup(w);
     assert_int_equal(put(w, 100000, 0, &e, &n), 0);
     w->t->space_free = 1 << 20;
     for (uint32_t d = 0; d < w->devices; d++)
         w->device[d]->full = true;
     assert_int_equal(put(w, 100000, 0, NULL, NULL), -ENOSPC);
     assert_int_equal(get(w, e, n, 0, 100000), 0);
-    teardown(w);
 }
 
 /* A virtual disk retries an outage without end, so a lack of space must never look like one. */
@@ -399,27 +381,27 @@ int main(void)
         NAMED_WORLD_CASE(blob__edge_sizes_one_copy, edges_task, "replicated-1", 2),
         NAMED_WORLD_CASE(blob__edge_sizes_ec_4_2, edges_task, "ec-4-2", 6),
         NAMED_WORLD_CASE(blob__edge_sizes_ec_3_1, edges_task, "ec-3-1", 5),
-        NAMED_WORLD_CASE(blob__longer_than_one_blob, many_task, "replicated-2", 2),
+        READY_WORLD_CASE(blob__longer_than_one_blob, many_task, "replicated-2", 2),
         NAMED_WORLD_CASE(blob__full_zones_are_no_outage_replicated, partly_full_task, "replicated-3", 6),
         NAMED_WORLD_CASE(blob__full_zones_are_no_outage_ec, partly_full_task, "ec-4-2", 6),
         NAMED_WORLD_CASE(blob__every_loss_replicated, losses_task, "replicated-3", 3),
         NAMED_WORLD_CASE(blob__every_loss_ec, losses_task, "ec-4-2", 6),
-        NAMED_WORLD_CASE(blob__devices_lost_midway_replicated, midway_task, "replicated-3", 3),
-        NAMED_WORLD_CASE(blob__devices_lost_midway_handoff, midway_task, "replicated-3", 5),
-        NAMED_WORLD_CASE(blob__devices_lost_midway_ec, midway_task, "ec-2-1", 3),
-        NAMED_WORLD_CASE(blob__devices_lost_midway_ec_handoff, midway_task, "ec-4-2", 8),
-        NAMED_WORLD_CASE(blob__fragments_go_elsewhere_replicated, moved_task, "replicated-3", 5),
-        NAMED_WORLD_CASE(blob__fragments_go_elsewhere_ec, moved_task, "ec-4-2", 8),
-        NAMED_WORLD_CASE(blob__a_hanging_device_is_read_around_replicated, hanging_task, "replicated-3", 3),
-        NAMED_WORLD_CASE(blob__a_hanging_device_is_read_around_ec, hanging_task, "ec-4-2", 6),
+        READY_WORLD_CASE(blob__devices_lost_midway_replicated, midway_task, "replicated-3", 3),
+        READY_WORLD_CASE(blob__devices_lost_midway_handoff, midway_task, "replicated-3", 5),
+        READY_WORLD_CASE(blob__devices_lost_midway_ec, midway_task, "ec-2-1", 3),
+        READY_WORLD_CASE(blob__devices_lost_midway_ec_handoff, midway_task, "ec-4-2", 8),
+        READY_WORLD_CASE(blob__fragments_go_elsewhere_replicated, moved_task, "replicated-3", 5),
+        READY_WORLD_CASE(blob__fragments_go_elsewhere_ec, moved_task, "ec-4-2", 8),
+        READY_WORLD_CASE(blob__a_hanging_device_is_read_around_replicated, hanging_task, "replicated-3", 3),
+        READY_WORLD_CASE(blob__a_hanging_device_is_read_around_ec, hanging_task, "ec-4-2", 6),
         NAMED_WORLD_CASE(blob__slow_device_is_avoided_replicated, slow_task, "replicated-3", 5),
         NAMED_WORLD_CASE(blob__slow_device_is_avoided_ec, slow_task, "ec-4-2", 8),
         NAMED_WORLD_CASE(blob__slow_device_is_written_when_it_must_ec, slow_task, "ec-4-2", 6),
         NAMED_WORLD_CASE(blob__rot_is_read_around_replicated, rot_task, "replicated-3", 3),
         NAMED_WORLD_CASE(blob__rot_is_read_around_ec, rot_task, "ec-4-2", 6),
-        NAMED_WORLD_CASE(blob__abandoned_leaves_nothing, abandoned_task, "replicated-3", 3),
+        READY_WORLD_CASE(blob__abandoned_leaves_nothing, abandoned_task, "replicated-3", 3),
         NAMED_WORLD_CASE(blob__a_failed_try_deletes_nothing_of_a_given_id, retried_task, "replicated-3", 3),
-        NAMED_WORLD_CASE(blob__full_is_told_and_reads_go_on, full_task, "ec-2-1", 3),
+        READY_WORLD_CASE(blob__full_is_told_and_reads_go_on, full_task, "ec-2-1", 3),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -31,6 +31,7 @@ struct world {
     bool                    down[DEVICES];   /* As the client sees it. */
     bool                    paced;           /* The test says which devices are slow. */
     const char             *name;
+    void                  (*ready_test)(struct world *w);
     uint32_t                devices, tasks;
     uint32_t                zones;           /* The devices are dealt to so many; 0: one. */
     bool                    full[DEVICES];   /* As the client sees it. */
@@ -233,19 +234,32 @@ struct world_case {
     task_fn test; /* Its argument is the world. */
     const char *policy;
     uint32_t devices;
+    void (*ready_test)(struct world *w); /* Instead of 'test': runs between setup() and teardown(). */
 };
+
+WAITS static inline void ready_world_task(void *arg)
+{
+    struct world *w = arg;
+
+    setup(w);
+    w->ready_test(w);
+    teardown(w);
+}
 
 static inline void world_case_run(void **state)
 {
     const struct world_case *one = *state;
-    struct world w = {.t = test_env_new(), .name = one->policy, .devices = one->devices};
+    struct world w = {.t = test_env_new(), .name = one->policy, .devices = one->devices, .ready_test = one->ready_test};
 
-    test_env_run(w.t, one->test, &w);
+    test_env_run(w.t, one->test ? one->test : ready_world_task, &w);
     test_env_free(w.t);
 }
 
 #define NAMED_WORLD_CASE(name, test, policy, devices)                                                        \
-    ((struct CMUnitTest){#name, world_case_run, NULL, NULL, &(struct world_case){test, policy, devices}})
+    ((struct CMUnitTest){#name, world_case_run, NULL, NULL, &(struct world_case){test, policy, devices, NULL}})
+#define READY_WORLD_CASE(name, test, policy, devices)                                                        \
+    ((struct CMUnitTest){#name, world_case_run, NULL, NULL, &(struct world_case){NULL, policy, devices, test}})
 #define WORLD_CASE(test, policy, devices) NAMED_WORLD_CASE(test, test, policy, devices)
+#define READY_CASE(test, policy, devices) READY_WORLD_CASE(test, test, policy, devices)
 
 #endif

@@ -87,24 +87,17 @@ static void scribble(struct world *w, uint32_t number, uint64_t offset, size_t s
     fclose(f);
 }
 
-static void run(void (*fn)(void *))
+static void run(void **task)
 {
     struct world w = { .t = test_env_new() };
 
-    test_env_run(w.t, fn, &w);
+    test_env_run(w.t, (task_fn)*task, &w);
     test_env_free(w.t);
 }
 
-#define CASE(name)                                     \
-    static void name##_task(void *arg);                \
-    static void name(void **state)                     \
-    {                                                  \
-        (void)state;                                   \
-        run(name##_task);                              \
-    }                                                  \
-    static void name##_task(void *arg)
+#define CASE(name) { #name, run, NULL, NULL, (void *)(name) }
 
-CASE(journal__replays_in_order)
+static void journal__replays_in_order(void *arg)
 {
     struct world *w = arg;
 
@@ -122,7 +115,7 @@ CASE(journal__replays_in_order)
     journal_close(w->journal);
 }
 
-CASE(journal__goes_round_when_trimmed)
+static void journal__goes_round_when_trimmed(void *arg)
 {
     struct world *w = arg;
 
@@ -139,7 +132,7 @@ CASE(journal__goes_round_when_trimmed)
     journal_close(w->journal);
 }
 
-CASE(journal__grows_when_not_trimmed)
+static void journal__grows_when_not_trimmed(void *arg)
 {
     struct world *w = arg;
     int           rc = 0;
@@ -159,7 +152,7 @@ CASE(journal__grows_when_not_trimmed)
     journal_close(w->journal);
 }
 
-CASE(journal__torn_append_is_the_end)
+static void journal__torn_append_is_the_end(void *arg)
 {
     struct world *w = arg;
 
@@ -178,7 +171,7 @@ CASE(journal__torn_append_is_the_end)
     journal_close(w->journal);
 }
 
-CASE(journal__damage_before_a_later_append_is_found)
+static void journal__damage_before_a_later_append_is_found(void *arg)
 {
     struct world *w = arg;
 
@@ -192,7 +185,7 @@ CASE(journal__damage_before_a_later_append_is_found)
     journal_close(w->journal);
 }
 
-CASE(journal__lost_segment_is_found)
+static void journal__lost_segment_is_found(void *arg)
 {
     struct world *w = arg;
     char          path[128];
@@ -208,7 +201,7 @@ CASE(journal__lost_segment_is_found)
     assert_int_equal(reopen(w, 0), -E_CORRUPT);
 }
 
-CASE(journal__crash_at_every_append_loses_nothing)
+static void journal__crash_at_every_append_loses_nothing(void *arg)
 {
     struct world *w = arg;
     uint64_t      last = 0;
@@ -224,7 +217,7 @@ CASE(journal__crash_at_every_append_loses_nothing)
     journal_close(w->journal);
 }
 
-CASE(journal__failed_write_is_final)
+static void journal__failed_write_is_final(void *arg)
 {
     struct world *w = arg;
 
@@ -236,7 +229,7 @@ CASE(journal__failed_write_is_final)
     journal_close(w->journal);
 }
 
-CASE(journal__limits)
+static void journal__limits(void *arg)
 {
     struct world *w = arg;
     struct slice  big;
@@ -257,7 +250,7 @@ CASE(journal__limits)
     free(bytes);
 }
 
-CASE(journal__records_in_pieces_are_read_back)
+static void journal__records_in_pieces_are_read_back(void *arg)
 {
     struct world        *w = arg;
     struct buf          *buf = buf_new(6000);
@@ -304,7 +297,7 @@ static uint64_t applied_by(struct slice record)
     return lsn > 20 ? lsn - 20 : 0;
 }
 
-CASE(journal__knows_without_an_index_where_to_begin)
+static void journal__knows_without_an_index_where_to_begin(void *arg)
 {
     struct world          *w = arg;
     struct journal_options o = { .path = "j", .segment_bytes = SEGMENT, .segments = 2, .applied_by = applied_by };
@@ -321,7 +314,7 @@ CASE(journal__knows_without_an_index_where_to_begin)
     journal_close(w->journal);
 }
 
-CASE(journal__is_resized_beside_its_appends)
+static void journal__is_resized_beside_its_appends(void *arg)
 {
     struct world *w = arg;
 
@@ -343,7 +336,7 @@ CASE(journal__is_resized_beside_its_appends)
     journal_close(w->journal);
 }
 
-CASE(journal__starts_use_up_nothing_when_it_is_full)
+static void journal__starts_use_up_nothing_when_it_is_full(void *arg)
 {
     struct world *w = arg;
     uint64_t      last, free_lsn = 10;
@@ -375,19 +368,19 @@ CASE(journal__starts_use_up_nothing_when_it_is_full)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(journal__replays_in_order),
-        cmocka_unit_test(journal__goes_round_when_trimmed),
-        cmocka_unit_test(journal__grows_when_not_trimmed),
-        cmocka_unit_test(journal__torn_append_is_the_end),
-        cmocka_unit_test(journal__damage_before_a_later_append_is_found),
-        cmocka_unit_test(journal__lost_segment_is_found),
-        cmocka_unit_test(journal__crash_at_every_append_loses_nothing),
-        cmocka_unit_test(journal__failed_write_is_final),
-        cmocka_unit_test(journal__limits),
-        cmocka_unit_test(journal__records_in_pieces_are_read_back),
-        cmocka_unit_test(journal__knows_without_an_index_where_to_begin),
-        cmocka_unit_test(journal__is_resized_beside_its_appends),
-        cmocka_unit_test(journal__starts_use_up_nothing_when_it_is_full),
+        CASE(journal__replays_in_order),
+        CASE(journal__goes_round_when_trimmed),
+        CASE(journal__grows_when_not_trimmed),
+        CASE(journal__torn_append_is_the_end),
+        CASE(journal__damage_before_a_later_append_is_found),
+        CASE(journal__lost_segment_is_found),
+        CASE(journal__crash_at_every_append_loses_nothing),
+        CASE(journal__failed_write_is_final),
+        CASE(journal__limits),
+        CASE(journal__records_in_pieces_are_read_back),
+        CASE(journal__knows_without_an_index_where_to_begin),
+        CASE(journal__is_resized_beside_its_appends),
+        CASE(journal__starts_use_up_nothing_when_it_is_full),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

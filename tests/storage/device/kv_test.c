@@ -253,11 +253,11 @@ static void damage_task(void *arg)
     teardown(w);
 }
 
-static void run(void (*fn)(void *))
+static void run(void **task)
 {
     struct world w = { .t = test_env_new() };
 
-    test_env_run(w.t, fn, &w);
+    test_env_run(w.t, (task_fn)*task, &w);
     test_env_free(w.t);
 }
 
@@ -358,34 +358,20 @@ static void skipped_task(void *arg)
     teardown(w);
 }
 
-#define CASE(name)                     \
-    static void kv__##name(void **s)   \
-    {                                  \
-        (void)s;                       \
-        run(name##_task);              \
-    }
-CASE(contract)
-CASE(flush)
-CASE(large)
-CASE(many_files)
-CASE(empty)
-CASE(limits)
-CASE(damage)
-CASE(reclaim)
-CASE(skipped)
+#define CASE(name) { "kv__" #name, run, NULL, NULL, (void *)name##_task }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(kv__contract),
-        cmocka_unit_test(kv__flush),
-        cmocka_unit_test(kv__large),
-        cmocka_unit_test(kv__many_files),
-        cmocka_unit_test(kv__empty),
-        cmocka_unit_test(kv__limits),
-        cmocka_unit_test(kv__damage),
-        cmocka_unit_test(kv__reclaim),
-        cmocka_unit_test(kv__skipped),
+        CASE(contract),
+        CASE(flush),
+        CASE(large),
+        CASE(many_files),
+        CASE(empty),
+        CASE(limits),
+        CASE(damage),
+        CASE(reclaim),
+        CASE(skipped),
     };
 
     return cmocka_run_group_tests_name("kv", tests, NULL, NULL);

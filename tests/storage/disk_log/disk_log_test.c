@@ -109,26 +109,19 @@ WAITS static uint64_t check(struct world *w, uint32_t disk, uint64_t epoch, uint
     return after;
 }
 
-static void run(void (*fn)(void *))
+static void run(void **task)
 {
     struct world w = { .t = test_env_new() };
 
     snprintf(w.path, sizeof w.path, "%s/d", w.t->dir);
     hlc_init(&w.hlc, &w.t->env);
-    test_env_run(w.t, fn, &w);
+    test_env_run(w.t, (task_fn)*task, &w);
     test_env_free(w.t);
 }
 
-#define CASE(name)                                     \
-    static void name##_task(void *arg);                \
-    static void name(void **state)                     \
-    {                                                  \
-        (void)state;                                   \
-        run(name##_task);                              \
-    }                                                  \
-    static void name##_task(void *arg)
+#define CASE(name) { #name, run, NULL, NULL, (void *)(name) }
 
-CASE(disk_log__batches_are_read_back)
+static void disk_log__batches_are_read_back(void *arg)
 {
     struct world         *w = arg;
     struct disk_log_state s;
@@ -183,7 +176,7 @@ static int64_t frozen_clock(struct env *env)
     return frozen_at;
 }
 
-CASE(disk_log__projects_share_a_commit)
+static void disk_log__projects_share_a_commit(void *arg)
 {
     static struct env_ops ops;
     struct mixed          c = { .w = arg };
@@ -212,7 +205,7 @@ CASE(disk_log__projects_share_a_commit)
     device_close(c.w->device);
 }
 
-CASE(disk_log__epochs_fence_also_after_a_restart)
+static void disk_log__epochs_fence_also_after_a_restart(void *arg)
 {
     struct world         *w = arg;
     struct disk_log_state s = { 0 };
@@ -235,7 +228,7 @@ CASE(disk_log__epochs_fence_also_after_a_restart)
     device_close(w->device);
 }
 
-CASE(disk_log__only_what_follows_is_taken)
+static void disk_log__only_what_follows_is_taken(void *arg)
 {
     struct world *w = arg;
 
@@ -274,7 +267,7 @@ static void fly(void *arg)
     f->left--;
 }
 
-CASE(disk_log__batches_on_their_way_share_a_sync)
+static void disk_log__batches_on_their_way_share_a_sync(void *arg)
 {
     struct world *w = arg;
     struct flight f = { .w = w, .left = 100 };
@@ -293,7 +286,7 @@ CASE(disk_log__batches_on_their_way_share_a_sync)
     device_close(w->device);
 }
 
-CASE(disk_log__a_device_that_joins_begins_anew)
+static void disk_log__a_device_that_joins_begins_anew(void *arg)
 {
     struct world *w = arg;
 
@@ -321,7 +314,7 @@ CASE(disk_log__a_device_that_joins_begins_anew)
 
 /* --- Trimming. --- */
 
-CASE(disk_log__what_an_idle_disk_holds_is_copied_forward)
+static void disk_log__what_an_idle_disk_holds_is_copied_forward(void *arg)
 {
     struct world *w = arg;
     int64_t       copied = counter_value("disk_log_copied_bytes");
@@ -357,7 +350,7 @@ CASE(disk_log__what_an_idle_disk_holds_is_copied_forward)
     device_close(w->device);
 }
 
-CASE(disk_log__room_is_given_back)
+static void disk_log__room_is_given_back(void *arg)
 {
     struct world     *w = arg;
     char              path[160];
@@ -384,7 +377,7 @@ CASE(disk_log__room_is_given_back)
     device_close(w->device);
 }
 
-CASE(disk_log__a_dropped_disk_is_remembered_for_an_hour)
+static void disk_log__a_dropped_disk_is_remembered_for_an_hour(void *arg)
 {
     struct world         *w = arg;
     struct disk_log_state s;
@@ -415,7 +408,7 @@ CASE(disk_log__a_dropped_disk_is_remembered_for_an_hour)
 
 /* --- Limits and faults. --- */
 
-CASE(disk_log__limits_of_a_disk)
+static void disk_log__limits_of_a_disk(void *arg)
 {
     struct world *w = arg;
     uint64_t      i = 0;
@@ -438,7 +431,7 @@ CASE(disk_log__limits_of_a_disk)
     device_close(w->device);
 }
 
-CASE(disk_log__limit_of_the_journal)
+static void disk_log__limit_of_the_journal(void *arg)
 {
     struct world *w = arg;
     uint64_t      i = 0;
@@ -468,7 +461,7 @@ CASE(disk_log__limit_of_the_journal)
     device_close(w->device);
 }
 
-CASE(disk_log__limit_of_the_queue)
+static void disk_log__limit_of_the_queue(void *arg)
 {
     enum { TOO_MANY = 4096 + 300 };
     struct world *w = arg;
@@ -510,7 +503,7 @@ static void open_many(void *arg)
     c->left--;
 }
 
-CASE(disk_log__limit_of_disks)
+static void disk_log__limit_of_disks(void *arg)
 {
     struct world         *w = arg;
     struct crowd          c = { .w = w, .left = 200 };
@@ -543,7 +536,7 @@ CASE(disk_log__limit_of_disks)
     device_close(w->device);
 }
 
-CASE(disk_log__full_device_refuses_before_it_writes)
+static void disk_log__full_device_refuses_before_it_writes(void *arg)
 {
     struct world *w = arg;
     uint64_t      i = 0;
@@ -566,7 +559,7 @@ CASE(disk_log__full_device_refuses_before_it_writes)
     device_close(w->device);
 }
 
-CASE(disk_log__batches_before_a_discard_use_the_reserve_but_do_not_exhaust_it)
+static void disk_log__batches_before_a_discard_use_the_reserve_but_do_not_exhaust_it(void *arg)
 {
     struct world *w = arg;
 
@@ -596,7 +589,7 @@ CASE(disk_log__batches_before_a_discard_use_the_reserve_but_do_not_exhaust_it)
     device_close(w->device);
 }
 
-CASE(disk_log__growth_of_the_journal_shows_that_the_device_is_full)
+static void disk_log__growth_of_the_journal_shows_that_the_device_is_full(void *arg)
 {
     struct world *w = arg;
     uint64_t      i = 0;
@@ -615,7 +608,7 @@ CASE(disk_log__growth_of_the_journal_shows_that_the_device_is_full)
     device_close(w->device);
 }
 
-CASE(disk_log__a_failed_write_fails_the_device)
+static void disk_log__a_failed_write_fails_the_device(void *arg)
 {
     struct world *w = arg;
     uint64_t      last;
@@ -647,7 +640,7 @@ static void scribble(struct world *w, uint64_t offset)
     fclose(f);
 }
 
-CASE(disk_log__rot_is_not_handed_out)
+static void disk_log__rot_is_not_handed_out(void *arg)
 {
     struct world        *w = arg;
     struct disk_log_page pages[PAGES];
@@ -668,7 +661,7 @@ CASE(disk_log__rot_is_not_handed_out)
     assert_int_equal(reopen_code(w), -E_CORRUPT);   /* Later batches prove the loss. */
 }
 
-CASE(disk_log__a_missing_journal_is_found)
+static void disk_log__a_missing_journal_is_found(void *arg)
 {
     struct world *w = arg;
     char          command[256];
@@ -695,7 +688,7 @@ static void see(void *ctx, const struct disk_log_about *about)
     *(about->disk[0] == 1 ? &s->one : &s->two) = *about;
 }
 
-CASE(disk_log__can_be_looked_at_when_stopped)
+static void disk_log__can_be_looked_at_when_stopped(void *arg)
 {
     struct world *w = arg;
     struct sight  s = { 0 };
@@ -743,7 +736,7 @@ WAITS static int call(struct world *w, struct rpc *rpc, enum storage_method meth
     return rc;
 }
 
-CASE(disk_log__is_served)
+static void disk_log__is_served(void *arg)
 {
     struct world           *w = arg;
     struct rpc             *rpc = rpc_new(&w->t->env, 1);
@@ -804,27 +797,27 @@ CASE(disk_log__is_served)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(disk_log__batches_are_read_back),
-        cmocka_unit_test(disk_log__projects_share_a_commit),
-        cmocka_unit_test(disk_log__epochs_fence_also_after_a_restart),
-        cmocka_unit_test(disk_log__only_what_follows_is_taken),
-        cmocka_unit_test(disk_log__batches_on_their_way_share_a_sync),
-        cmocka_unit_test(disk_log__a_device_that_joins_begins_anew),
-        cmocka_unit_test(disk_log__what_an_idle_disk_holds_is_copied_forward),
-        cmocka_unit_test(disk_log__room_is_given_back),
-        cmocka_unit_test(disk_log__a_dropped_disk_is_remembered_for_an_hour),
-        cmocka_unit_test(disk_log__limits_of_a_disk),
-        cmocka_unit_test(disk_log__limit_of_disks),
-        cmocka_unit_test(disk_log__limit_of_the_journal),
-        cmocka_unit_test(disk_log__limit_of_the_queue),
-        cmocka_unit_test(disk_log__full_device_refuses_before_it_writes),
-        cmocka_unit_test(disk_log__batches_before_a_discard_use_the_reserve_but_do_not_exhaust_it),
-        cmocka_unit_test(disk_log__growth_of_the_journal_shows_that_the_device_is_full),
-        cmocka_unit_test(disk_log__a_failed_write_fails_the_device),
-        cmocka_unit_test(disk_log__rot_is_not_handed_out),
-        cmocka_unit_test(disk_log__a_missing_journal_is_found),
-        cmocka_unit_test(disk_log__can_be_looked_at_when_stopped),
-        cmocka_unit_test(disk_log__is_served),
+        CASE(disk_log__batches_are_read_back),
+        CASE(disk_log__projects_share_a_commit),
+        CASE(disk_log__epochs_fence_also_after_a_restart),
+        CASE(disk_log__only_what_follows_is_taken),
+        CASE(disk_log__batches_on_their_way_share_a_sync),
+        CASE(disk_log__a_device_that_joins_begins_anew),
+        CASE(disk_log__what_an_idle_disk_holds_is_copied_forward),
+        CASE(disk_log__room_is_given_back),
+        CASE(disk_log__a_dropped_disk_is_remembered_for_an_hour),
+        CASE(disk_log__limits_of_a_disk),
+        CASE(disk_log__limit_of_disks),
+        CASE(disk_log__limit_of_the_journal),
+        CASE(disk_log__limit_of_the_queue),
+        CASE(disk_log__full_device_refuses_before_it_writes),
+        CASE(disk_log__batches_before_a_discard_use_the_reserve_but_do_not_exhaust_it),
+        CASE(disk_log__growth_of_the_journal_shows_that_the_device_is_full),
+        CASE(disk_log__a_failed_write_fails_the_device),
+        CASE(disk_log__rot_is_not_handed_out),
+        CASE(disk_log__a_missing_journal_is_found),
+        CASE(disk_log__can_be_looked_at_when_stopped),
+        CASE(disk_log__is_served),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -209,4 +209,22 @@ static inline int read_blob(struct fixture *f, Rs__Extent **extents, size_t coun
     return rc;
 }
 
+static inline void with_fixture(struct row_cluster *c, void *test)
+{
+    struct fixture f;
+
+    setup(&f, c);
+    ((void (*)(struct row_cluster *, struct fixture *))test)(c, &f);
+    teardown(&f);
+}
+
+static inline void run_gc_case(void **test)
+{
+    row_cluster_run(3, 3, with_fixture, *test);
+}
+
+/* A case on three devices, between setup() and teardown(). */
+#define NAMED_GC_CASE(name, test) ((struct CMUnitTest){#name, run_gc_case, NULL, NULL, (void *)(test)})
+#define GC_CASE(test) NAMED_GC_CASE(test, test)
+
 #endif

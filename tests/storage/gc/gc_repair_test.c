@@ -113,33 +113,25 @@ static void repair__reads_only_the_missed_rows_at_any_size(void **state)
 }
 
 /* The logs have several pages, which end at other slots on the replica that was away. */
-static void repair__finds_a_few_missed_writes_among_many(struct row_cluster *c)
+static void repair__finds_a_few_missed_writes_among_many(struct row_cluster *c, struct fixture *f)
 {
-    struct fixture f;
-
-    setup(&f, c);
     write_rows(c, 3000, 1, "first");
     miss_rows(c, 5, 5000);
     write_rows(c, 4000, 7, "second");
     miss_rows(c, 3, 100001);
-    struct cost cost = run_passes(&f, 1);
+    struct cost cost = run_passes(f, 1);
     assert_true(is_level(c));
     assert_compare(cost.rows, <=, 8);
     assert_int_equal(count_log_keys(c), 0);
-    teardown(&f);
 }
 
-static void repair__reads_a_row_once_that_was_written_often(struct row_cluster *c)
+static void repair__reads_a_row_once_that_was_written_often(struct row_cluster *c, struct fixture *f)
 {
-    struct fixture f;
-
-    setup(&f, c);
     write_rows(c, 10, 1, "first");
     for (int i = 0; i < 20; i++)
         miss_rows(c, 1, 1);
-    assert_int_equal(run_passes(&f, 1).rows, 1);
+    assert_int_equal(run_passes(f, 1).rows, 1);
     assert_true(is_level(c));
-    teardown(&f);
 }
 
 static struct cost run_pass_of(struct fixture *f, uint32_t repair_ms)
@@ -151,60 +143,51 @@ static struct cost run_pass_of(struct fixture *f, uint32_t repair_ms)
     return run_passes(f, 1);
 }
 
-static void repair__reads_nothing_for_writes_on_their_way(struct row_cluster *c)
+static void repair__reads_nothing_for_writes_on_their_way(struct row_cluster *c, struct fixture *f)
 {
-    struct fixture f;
-
-    setup(&f, c);
     write_rows(c, 100, 1, "first");
     for (uint32_t pass = 1; pass <= 3; pass++) {
         miss_rows(c, pass, 1);
-        assert_int_equal(run_pass_of(&f, HOUR_MS).rows, 0);
+        assert_int_equal(run_pass_of(f, HOUR_MS).rows, 0);
     }
-    assert_int_equal(run_pass_of(&f, 1).rows, 3);
+    assert_int_equal(run_pass_of(f, 1).rows, 3);
     assert_true(is_level(c));
-    teardown(&f);
 }
 
-static void repair__goes_on_between_the_others_while_a_replica_is_away(struct row_cluster *c)
+static void repair__goes_on_between_the_others_while_a_replica_is_away(struct row_cluster *c,
+                                                                       struct fixture *f)
 {
-    struct fixture f;
-
-    setup(&f, c);
     for (int i = 0; i < 12; i++) { /* Each time in other slots. */
         miss_rows(c, 100, 1);
         task_sleep(ACCEPT_LOG_SLOT_MS * NS_PER_MS);
     }
     row_cluster_down(row_cluster_holder(c, 1));
-    assert_int_equal(run_passes(&f, 1).walks, 0);
+    assert_int_equal(run_passes(f, 1).walks, 0);
     assert_int_equal(keys(row_cluster_holder(c, AWAY), ROW_KEY_HEAD), 100);
 
     /* What was compared stays in the logs, but is not read again. */
     write_rows(c, 200, 1, "third");
-    assert_compare(run_passes(&f, 1).entries, <, 1200);
+    assert_compare(run_passes(f, 1).entries, <, 1200);
     row_cluster_up(row_cluster_holder(c, 1));
-    assert_int_equal(run_passes(&f, 1).walks, 0);
+    assert_int_equal(run_passes(f, 1).walks, 0);
     assert_true(is_level(c));
-    teardown(&f);
 }
 
-static void repair__compares_unchanged_shards_with_a_call_for_each_pair_of_drives(struct row_cluster *c)
+static void repair__compares_unchanged_shards_with_a_call_for_each_pair_of_drives(struct row_cluster *c,
+                                                                                  struct fixture *f)
 {
     enum { SHARDS = 100 };
-    struct fixture f;
 
-    setup(&f, c);
     for (uint32_t i = 0; i < SHARDS; i++) {
         c->shard.id[0] = (uint8_t)i;
         assert_int_equal(put(c, "row", "first", NULL, 0, 0), 0);
     }
-    later(&f, 1);
+    later(f, 1);
     int64_t compared = counter_value("repair_shards_compared");
-    struct cost cost = run_passes(&f, 1);
+    struct cost cost = run_passes(f, 1);
     assert_int_equal(counter_value("repair_shards_compared") - compared, 3 * SHARDS);
     assert_int_equal(cost.hash_calls, 3 * 2);
     assert_int_equal(cost.rows + cost.entries, 0);
-    teardown(&f);
 }
 
 static void repair__leaves_no_log_of_a_forgotten_shard(struct row_cluster *c)
@@ -239,25 +222,21 @@ static void expect_one_walk(struct fixture *f)
     assert_true(is_level(f->c));
 }
 
-static void repair__gives_up_a_log_that_outgrows_its_shard(struct row_cluster *c)
+static void repair__gives_up_a_log_that_outgrows_its_shard(struct row_cluster *c, struct fixture *f)
 {
-    struct fixture f;
-
-    setup(&f, c);
-    for (uint32_t i = 0; i < f.gc->count; i++)
-        f.gc->worker[i]->log_entries_min = 50;
+    for (uint32_t i = 0; i < f->gc->count; i++)
+        f->gc->worker[i]->log_entries_min = 50;
     write_rows(c, 20, 1, "first");
-    later(&f, 1);
+    later(f, 1);
     row_cluster_down(row_cluster_holder(c, AWAY));
     for (int i = 0; i < 10; i++)
         write_rows(c, 20, 1, "missed");
-    later(&f, 1);
+    later(f, 1);
     assert_int_equal(count_gaps(c), 2);
     assert_int_equal(count_log_keys(c), 2);
     row_cluster_up(row_cluster_holder(c, AWAY));
-    expect_one_walk(&f);
+    expect_one_walk(f);
     assert_int_equal(count_gaps(c), 0);
-    teardown(&f);
 }
 
 static bool delete_key(void *batch, struct slice key, struct slice value)
@@ -285,45 +264,33 @@ static void change_logs(struct row_cluster *c, kv_visit change)
     kv_batch_free(batch);
 }
 
-static void repair__marks_a_gap_in_the_shards_of_an_earlier_release(struct row_cluster *c)
+static void repair__marks_a_gap_in_the_shards_of_an_earlier_release(struct row_cluster *c, struct fixture *f)
 {
-    struct fixture f;
-
-    setup(&f, c);
     write_rows(c, 20, 1, "first");
     miss_rows(c, 5, 1);
     change_logs(c, delete_key);
     for (uint32_t i = 0; i < 3; i++)
         row_cluster_reopen(c->device[i]);
     assert_int_equal(count_gaps(c), 3);
-    expect_one_walk(&f);
+    expect_one_walk(f);
     assert_int_equal(count_gaps(c), 0);
-    teardown(&f);
 }
 
-static void repair__walks_a_shard_whose_logs_are_damaged(struct row_cluster *c)
+static void repair__walks_a_shard_whose_logs_are_damaged(struct row_cluster *c, struct fixture *f)
 {
-    struct fixture f;
-
-    setup(&f, c);
     write_rows(c, 20, 1, "first");
     miss_rows(c, 5, 1);
     change_logs(c, spoil_entries);
-    expect_one_walk(&f);
+    expect_one_walk(f);
     assert_int_equal(count_gaps(c), 0);
-    teardown(&f);
 }
 
-static void repair__walks_for_a_difference_that_no_log_explains(struct row_cluster *c)
+static void repair__walks_for_a_difference_that_no_log_explains(struct row_cluster *c, struct fixture *f)
 {
-    struct fixture f;
-
-    setup(&f, c);
     write_rows(c, 20, 1, "first");
     miss_rows(c, 5, 1);
     change_logs(c, delete_key);
-    expect_one_walk(&f);
-    teardown(&f);
+    expect_one_walk(f);
 }
 
 static bool never(void *ctx)
@@ -332,38 +299,34 @@ static bool never(void *ctx)
     return false;
 }
 
-static void repair__makes_no_new_call_before_the_upgrade_is_complete(struct row_cluster *c)
+static void repair__makes_no_new_call_before_the_upgrade_is_complete(struct row_cluster *c, struct fixture *f)
 {
-    struct fixture f;
-
-    setup(&f, c);
     row_sync_follow_version(c->client, never, NULL);
     c->rpc->methods[METHOD_ACCEPT_LOG].handler = NULL;
     write_rows(c, 300, 1, "first");
     miss_rows(c, 5, 1);
     int64_t calls = counter_value("repair_hash_calls");
-    expect_one_walk(&f);
+    expect_one_walk(f);
     assert_int_equal(counter_value("repair_hash_calls"), calls);
     assert_int_equal(count_gaps(c), 3);
     assert_compare(count_log_keys(c), <=, 3 + 5); /* With what the walk has copied. */
-    teardown(&f);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(repair__reads_only_the_missed_rows_at_any_size),
-        ROW_CASE(repair__finds_a_few_missed_writes_among_many, 3),
-        ROW_CASE(repair__reads_a_row_once_that_was_written_often, 3),
-        ROW_CASE(repair__reads_nothing_for_writes_on_their_way, 3),
-        ROW_CASE(repair__goes_on_between_the_others_while_a_replica_is_away, 3),
-        ROW_CASE(repair__compares_unchanged_shards_with_a_call_for_each_pair_of_drives, 3),
+        GC_CASE(repair__finds_a_few_missed_writes_among_many),
+        GC_CASE(repair__reads_a_row_once_that_was_written_often),
+        GC_CASE(repair__reads_nothing_for_writes_on_their_way),
+        GC_CASE(repair__goes_on_between_the_others_while_a_replica_is_away),
+        GC_CASE(repair__compares_unchanged_shards_with_a_call_for_each_pair_of_drives),
         ROW_CASE(repair__leaves_no_log_of_a_forgotten_shard, 3),
-        ROW_CASE(repair__gives_up_a_log_that_outgrows_its_shard, 3),
-        ROW_CASE(repair__marks_a_gap_in_the_shards_of_an_earlier_release, 3),
-        ROW_CASE(repair__walks_a_shard_whose_logs_are_damaged, 3),
-        ROW_CASE(repair__walks_for_a_difference_that_no_log_explains, 3),
-        ROW_CASE(repair__makes_no_new_call_before_the_upgrade_is_complete, 3),
+        GC_CASE(repair__gives_up_a_log_that_outgrows_its_shard),
+        GC_CASE(repair__marks_a_gap_in_the_shards_of_an_earlier_release),
+        GC_CASE(repair__walks_a_shard_whose_logs_are_damaged),
+        GC_CASE(repair__walks_for_a_difference_that_no_log_explains),
+        GC_CASE(repair__makes_no_new_call_before_the_upgrade_is_complete),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,5 @@
 /* Listings pass over no chosen tombstone or delete marker, while everything else still sees them. */
+#include "tests/lib/cases.h"
 #include "tests/storage/gc/gc_fixture.h"
 
 #include "storage/gc/gc_shelve.h"
@@ -106,9 +107,8 @@ WAITS static void sweep(struct fixture *f)
             continue;
 }
 
-static void delete_while_down(struct row_cluster *c, void *arg)
+static void delete_while_down(struct row_cluster *c)
 {
-    (void)arg;
     allow_shelves(c);
     put_all(c);
     row_cluster_down(row_cluster_holder(c, 0));
@@ -125,12 +125,6 @@ static void delete_while_down(struct row_cluster *c, void *arg)
     assert_in_range(expect_page(c, (struct row_range){.limit = 1}, 1, 1), 1, SPARE_ROWS);
     row_cluster_down(row_cluster_holder(c, 1));
     expect_page(c, (struct row_range){.limit = ROWS}, 1, 1);
-}
-
-static void shelve__spares_pages_the_deletions_while_a_replica_is_down(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, delete_while_down, NULL);
 }
 
 static void write_again_and_purge(struct row_cluster *c, void *arg)
@@ -179,16 +173,13 @@ static void shelve__keeps_the_rules_of_a_row(void **state)
     row_cluster_run(1, 1, write_again_and_purge, NULL);
 }
 
-static void sweep_old_rows(struct row_cluster *c, void *arg)
+static void sweep_old_rows(struct row_cluster *c, struct fixture *f)
 {
     struct device *first = row_cluster_holder(c, 0);
-    struct fixture f;
 
-    (void)arg;
-    setup(&f, c);
     put_all(c);
     delete_all(c);
-    sweep(&f);
+    sweep(f);
     assert_int_equal(shelved(first), 0); /* Release 0.5 may come back to the drive. */
     assert_false(first->rows->shelving);
 
@@ -205,39 +196,21 @@ static void sweep_old_rows(struct row_cluster *c, void *arg)
     row_cluster_down(row_cluster_holder(c, 2));
     assert_true(expect_page(c, (struct row_range){.limit = 1}, 1, 1) > ROWS);
     assert_int_equal(row_store_submit(first->rows, &unchosen), 0);
-    sweep(&f);
+    sweep(f);
     assert_int_equal(shelved(first), ROWS);
     assert_int_equal(keys(first, ROW_KEY_HEAD), 2);
     expect_cheap_pages(c);
-    teardown(&f);
 }
 
-static void shelve__sweeps_what_a_listing_met_if_it_is_chosen(void **state)
+static void sweep_unnoticed(struct row_cluster *c, struct fixture *f)
 {
-    (void)state;
-    row_cluster_run(3, 3, sweep_old_rows, NULL);
-}
-
-static void sweep_unnoticed(struct row_cluster *c, void *arg)
-{
-    struct fixture f;
-
-    (void)arg;
-    setup(&f, c);
     put_all(c);
     delete_all(c);
     allow_shelves(c);
-    sweep(&f);
+    sweep(f);
     for (uint32_t i = 0; i < c->devices; i++)
         assert_int_equal(shelved(c->device[i]), ROWS);
     expect_all_rows(c);
-    teardown(&f);
-}
-
-static void shelve__sweeps_what_no_notice_covered(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, sweep_unnoticed, NULL);
 }
 
 /* A write that waits until a lookup has missed the heads, and lands before that goes on to the shelves. */
@@ -271,13 +244,12 @@ WAITS static void put_again(void *c)
     race.written = true;
 }
 
-static void read_while_unshelving(struct row_cluster *c, void *arg)
+static void read_while_unshelving(struct row_cluster *c)
 {
     struct device *device = c->device[0];
     struct row_found found;
     struct arena arena;
 
-    (void)arg;
     allow_shelves(c);
     assert_int_equal(erase(c, "name"), 0);
     assert_int_equal(shelved(device), 1);
@@ -296,25 +268,15 @@ static void read_while_unshelving(struct row_cluster *c, void *arg)
     arena_done(&arena);
 }
 
-static void shelve__finds_a_row_that_leaves_its_shelf(void **state)
+static void list_half_shelved(struct row_cluster *c, struct fixture *f)
 {
-    (void)state;
-    row_cluster_run(1, 1, read_while_unshelving, NULL);
-}
-
-static void list_half_shelved(struct row_cluster *c, void *arg)
-{
-    struct fixture f;
-
-    (void)arg;
-    setup(&f, c);
     put_all(c);
     delete_all(c);
     assert_int_equal(put(c, name_of(ROWS / 4), "live", NULL, 0, 0), 0);
     assert_int_equal(put(c, name_of(ROWS / 4 + 3 * ROWS / 8), "live", NULL, 0, 0), 0);
     row_cluster_quiet(c);
     row_store_gate_shelves(row_cluster_holder(c, 1)->rows, always, NULL);
-    sweep(&f);
+    sweep(f);
     assert_int_equal(shelved(row_cluster_holder(c, 1)), ROWS - 2);
     row_cluster_down(row_cluster_holder(c, 0));
     for (int kind = 0; kind < 4; kind++) {
@@ -325,13 +287,6 @@ static void list_half_shelved(struct row_cluster *c, void *arg)
         expect_page(c, range, 3, 3 * ROWS / 8);
         assert_in_range(counter_value("row_list_resolved") - before, 0, ROWS / 3);
     }
-    teardown(&f);
-}
-
-static void shelve__lists_in_bulk_what_only_one_replica_has_shelved(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, list_half_shelved, NULL);
 }
 
 /* As after an upgrade: all deletions are loose, and no replica has a hint. */
@@ -344,22 +299,17 @@ WAITS static void restart_with_loose_rows(struct row_cluster *c)
     allow_shelves(c);
 }
 
-static void sweep_at_start(struct row_cluster *c, void *arg)
+static void sweep_at_start(struct row_cluster *c, struct fixture *f)
 {
-    struct fixture f;
-
-    (void)arg;
-    setup(&f, c);
     restart_with_loose_rows(c);
-    sweep(&f);
+    sweep(f);
     for (uint32_t i = 0; i < c->devices; i++)
         assert_int_equal(keys(c->device[i], TOMBSTONES_KIND), ROWS - ROWS / MARKER_EVERY);
-    for (uint32_t i = 0; i < f.gc->count; i++)
-        assert_false(f.gc->worker[i]->job == GC_PURGE && gc_shelve(f.gc->worker[i]));
-    teardown(&f);
+    for (uint32_t i = 0; i < f->gc->count; i++)
+        assert_false(f->gc->worker[i]->job == GC_PURGE && gc_shelve(f->gc->worker[i]));
 }
 
-static void sweep_behind_short_scan(struct row_cluster *c, void *arg)
+static void sweep_behind_short_scan(struct row_cluster *c, struct fixture *f)
 {
     static uint8_t out[64 * 1024];
     struct row_scan scan = {.shard = c->shard.id,
@@ -368,72 +318,46 @@ static void sweep_behind_short_scan(struct row_cluster *c, void *arg)
                             .loose_max = ROW_LOOSE_MIN,
                             .out = out,
                             .out_capacity = sizeof out};
-    struct fixture f;
 
-    (void)arg;
-    setup(&f, c);
     restart_with_loose_rows(c);
     assert_int_equal(row_store_scan(c->device[0]->rows, &scan), 0);
     assert_true(scan.more);
-    sweep(&f);
+    sweep(f);
     assert_int_equal(shelved(c->device[0]), ROWS);
-    teardown(&f);
 }
 
-static void sweep_without_quorum(struct row_cluster *c, void *arg)
+static void sweep_without_quorum(struct row_cluster *c, struct fixture *f)
 {
     enum { WAIT_MS = 50, WAITS_MAX = 100 };
     struct device *first = row_cluster_holder(c, 0);
-    struct fixture f;
 
-    (void)arg;
-    setup(&f, c);
     put_all(c);
     delete_all(c);
     allow_shelves(c);
     row_cluster_down(row_cluster_holder(c, 1));
     row_cluster_down(row_cluster_holder(c, 2));
-    sweep(&f);
+    sweep(f);
     assert_int_equal(shelved(first), 0);
     row_cluster_up(row_cluster_holder(c, 1));
     for (int i = 0; i < WAITS_MAX && shelved(first) < ROWS; i++) {
         task_sleep(WAIT_MS * NS_PER_MS);
-        sweep(&f);
+        sweep(f);
     }
     assert_int_equal(shelved(first), ROWS);
-    teardown(&f);
-}
-
-static void shelve__sweeps_tombstones_once_after_a_start(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, sweep_at_start, NULL);
-}
-
-static void shelve__sweeps_on_behind_a_scan_that_stopped(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, sweep_behind_short_scan, NULL);
-}
-
-static void shelve__sweeps_again_when_a_quorum_is_back(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, sweep_without_quorum, NULL);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(shelve__spares_pages_the_deletions_while_a_replica_is_down),
+        NAMED_ROW_CASE(shelve__spares_pages_the_deletions_while_a_replica_is_down, delete_while_down, 3, 3),
         cmocka_unit_test(shelve__keeps_the_rules_of_a_row),
-        cmocka_unit_test(shelve__sweeps_what_a_listing_met_if_it_is_chosen),
-        cmocka_unit_test(shelve__sweeps_what_no_notice_covered),
-        cmocka_unit_test(shelve__finds_a_row_that_leaves_its_shelf),
-        cmocka_unit_test(shelve__lists_in_bulk_what_only_one_replica_has_shelved),
-        cmocka_unit_test(shelve__sweeps_tombstones_once_after_a_start),
-        cmocka_unit_test(shelve__sweeps_on_behind_a_scan_that_stopped),
-        cmocka_unit_test(shelve__sweeps_again_when_a_quorum_is_back),
+        NAMED_GC_CASE(shelve__sweeps_what_a_listing_met_if_it_is_chosen, sweep_old_rows),
+        NAMED_GC_CASE(shelve__sweeps_what_no_notice_covered, sweep_unnoticed),
+        NAMED_ROW_CASE(shelve__finds_a_row_that_leaves_its_shelf, read_while_unshelving, 1, 1),
+        NAMED_GC_CASE(shelve__lists_in_bulk_what_only_one_replica_has_shelved, list_half_shelved),
+        NAMED_GC_CASE(shelve__sweeps_tombstones_once_after_a_start, sweep_at_start),
+        NAMED_GC_CASE(shelve__sweeps_on_behind_a_scan_that_stopped, sweep_behind_short_scan),
+        NAMED_GC_CASE(shelve__sweeps_again_when_a_quorum_is_back, sweep_without_quorum),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,6 @@
 /* Health hears of a compaction that hangs, and of a row-sync that keeps failing while its peers answer. */
 #include "base/progress.h"
 #include "storage/blob/blob_store_private.h"
-#include "tests/lib/cases.h"
 #include "tests/storage/gc/gc_fixture.h"
 
 static uint32_t count_stalled(struct fixture *f)
@@ -15,27 +14,25 @@ static uint32_t count_stalled(struct fixture *f)
     return found;
 }
 
-static void row_sync__is_stalled_only_if_it_fails_with_all_replicas_present(struct row_cluster *c)
+static void row_sync__is_stalled_only_if_it_fails_with_all_replicas_present(struct row_cluster *c,
+                                                                            struct fixture *f)
 {
     struct rpc_method *log = &c->rpc->methods[METHOD_ACCEPT_LOG];
     rpc_handler handler = log->handler;
-    struct fixture f;
 
-    setup(&f, c);
     row_cluster_down(row_cluster_holder(c, 1));
     assert_int_equal(put(c, "missed", "one", NULL, 0, 0), 0);
-    assert_int_equal(count_stalled(&f), 0);
+    assert_int_equal(count_stalled(f), 0);
 
     log->handler = NULL;
     row_cluster_up(row_cluster_holder(c, 1));
     row_cluster_down(row_cluster_holder(c, 2));
-    assert_int_equal(count_stalled(&f), 0);
+    assert_int_equal(count_stalled(f), 0);
     row_cluster_up(row_cluster_holder(c, 2));
-    assert_int_equal(count_stalled(&f), 1);
+    assert_int_equal(count_stalled(f), 1);
 
     log->handler = handler;
-    assert_int_equal(count_stalled(&f), 0);
-    teardown(&f);
+    assert_int_equal(count_stalled(f), 0);
 }
 
 static bool is_compaction_watched(struct row_cluster *c)
@@ -56,14 +53,12 @@ static void release_compaction(void *arg)
     index_unlock(c->device[0]->blobs);
 }
 
-static void compaction__is_watched_until_it_ends(struct row_cluster *c)
+static void compaction__is_watched_until_it_ends(struct row_cluster *c, struct fixture *f)
 {
     struct blob_store *store = c->device[0]->blobs;
-    struct fixture f;
     struct arena arena;
     bool done;
 
-    setup(&f, c);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     for (int i = 0; i < 4; i++) {
         Rs__Extent **extents;
@@ -71,7 +66,7 @@ static void compaction__is_watched_until_it_ends(struct row_cluster *c)
         struct blob_usage before, now;
 
         blob_store_usage(store, &before);
-        write_blob(&f, &arena, "owner", &extents);
+        write_blob(f, &arena, "owner", &extents);
         for (now = before; now.live_bytes == before.live_bytes; blob_store_usage(store, &now))
             assert_int_equal(task_sleep(NS_PER_MS), 0); /* This drive's copy may be the last. */
         if (i > 0)
@@ -84,14 +79,13 @@ static void compaction__is_watched_until_it_ends(struct row_cluster *c)
     assert_true(done);
     assert_false(is_compaction_watched(c));
     arena_done(&arena);
-    teardown(&f);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        ROW_CASE(compaction__is_watched_until_it_ends, 3),
-        ROW_CASE(row_sync__is_stalled_only_if_it_fails_with_all_replicas_present, 3)};
+        GC_CASE(compaction__is_watched_until_it_ends),
+        GC_CASE(row_sync__is_stalled_only_if_it_fails_with_all_replicas_present)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,16 +1,14 @@
 /* Background work of rows: garbage, expiry, purge of tombstones, repair. */
+#include "tests/lib/cases.h"
 #include "tests/storage/gc/gc_fixture.h"
 
 /* --- Repair. --- */
 
-static void repair(struct row_cluster *c, void *arg)
+static void repair(struct row_cluster *c, struct fixture *f)
 {
     struct device *away = row_cluster_holder(c, 1);
-    struct fixture f;
     char           name[16];
 
-    (void)arg;
-    setup(&f, c);
     for (int i = 0; i < 50; i++) {
         snprintf(name, sizeof name, "k%02d", i);
         assert_int_equal(put(c, name, "one", NULL, 0, 0), 0);
@@ -26,7 +24,7 @@ static void repair(struct row_cluster *c, void *arg)
     /* A purge raises the floor over all that it missed. */
     assert_int_equal(put(c, "gone", "one", NULL, 0, 0), 0);
     assert_int_equal(erase(c, "gone"), 0);
-    later(&f, 6);
+    later(f, 6);
     /* Now only the one that was away and one other are left. */
     row_cluster_down(row_cluster_holder(c, 0));
     int64_t repairs = counter_value("row_read_repairs");
@@ -39,26 +37,16 @@ static void repair(struct row_cluster *c, void *arg)
     row_cluster_up(row_cluster_holder(c, 0));
     /* And then it is quiet. */
     int64_t differ = counter_value("repair_shards_differ");
-    later(&f, 3);
+    later(f, 3);
     assert_int_equal(counter_value("repair_shards_differ"), differ);
-    teardown(&f);
-}
-
-static void gc__gives_a_replica_what_it_missed(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, repair, NULL);
 }
 
 /* The last replica refuses the rows that it missed, since they are below its floor, and the two that have them answer first. */
-static void repair_below_floor(struct row_cluster *c, void *arg)
+static void repair_below_floor(struct row_cluster *c, struct fixture *f)
 {
     struct device *away = row_cluster_holder(c, 2);
-    struct fixture f;
     char           name[16];
 
-    (void)arg;
-    setup(&f, c);
     row_cluster_down(away);
     for (int i = 0; i < 30; i++) {
         snprintf(name, sizeof name, "k%02d", i);
@@ -67,27 +55,17 @@ static void repair_below_floor(struct row_cluster *c, void *arg)
     row_cluster_quiet(c);
     row_cluster_up(away);
     assert_int_equal(erase(c, "gone"), 0);
-    later(&f, 1);
+    later(f, 1);
     int64_t differ = counter_value("repair_shards_differ");
-    later(&f, 1);
+    later(f, 1);
     assert_int_equal(counter_value("repair_shards_differ"), differ);
-    teardown(&f);
 }
 
-static void gc__repairs_the_slowest_replica_in_one_round(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, repair_below_floor, NULL);
-}
-
-static void repair_large(struct row_cluster *c, void *arg)
+static void repair_large(struct row_cluster *c, struct fixture *f)
 {
     struct device *away = row_cluster_holder(c, 2);
-    struct fixture f;
     char           name[16];
 
-    (void)arg;
-    setup(&f, c);
     for (uint32_t i = 0; i < 2100; i++) {   /* Three pages. */
         snprintf(name, sizeof name, "row-%04u", i);
         assert_int_equal(put(c, name, "one", NULL, 0, 0), 0);
@@ -100,37 +78,27 @@ static void repair_large(struct row_cluster *c, void *arg)
     for (uint32_t i = 0; i < 3; i++)
         assert_int_equal(accept_log_abandon(c->device[i]->rows, c->shard.id), 0);
     int64_t equal = counter_value("row_walk_pages_equal"), repaired = counter_value("repair_rows");
-    later(&f, 2);
+    later(f, 2);
     assert_int_equal(counter_value("repair_rows") - repaired, 1);
     assert_int_equal(counter_value("row_walk_pages_equal") - equal, 2);
-    teardown(&f);
-}
-
-static void gc__sends_only_the_pages_that_differ(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, repair_large, NULL);
 }
 
 /* --- Purge. --- */
 
-static void purge(struct row_cluster *c, void *arg)
+static void purge(struct row_cluster *c, struct fixture *f)
 {
     struct device *away = row_cluster_holder(c, 2);
-    struct fixture f;
 
-    (void)arg;
-    setup(&f, c);
     assert_int_equal(put(c, "a", "one", NULL, 0, 0), 0);
     row_cluster_quiet(c);
     row_cluster_down(away);
     assert_int_equal(erase(c, "a"), 0);
-    later(&f, 2);
+    later(f, 2);
     /* One replica does not know of the deletion: nothing goes. */
     assert_int_equal(keys(row_cluster_holder(c, 0), 't'), 1);
     assert_int_equal(keys(row_cluster_holder(c, 0), 'r'), 1);
     row_cluster_up(away);
-    later(&f, 4);
+    later(f, 4);
     for (uint32_t i = 0; i < 3; i++) {
         assert_int_equal(keys(row_cluster_holder(c, i), 't'), 0);
         assert_int_equal(keys(row_cluster_holder(c, i), 'r'), 0);
@@ -138,25 +106,17 @@ static void purge(struct row_cluster *c, void *arg)
     assert_false(exists(c, "a"));
     /* And what is written afterwards stays. */
     assert_int_equal(put(c, "a", "two", NULL, 0, 0), 0);
-    later(&f, 2);
+    later(f, 2);
     assert_true(exists(c, "a"));
-    teardown(&f);
-}
-
-static void gc__purges_a_tombstone_that_every_replica_holds(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, purge, NULL);
 }
 
 /* --- Expiry. --- */
 
-static void expiry(struct row_cluster *c, void *arg)
+static void expiry(struct row_cluster *c)
 {
     uint64_t       now = (uint64_t)(env_wall(c->env) / NS_PER_S);
     struct fixture f;
 
-    (void)arg;
     setup(&f, c);
     assert_int_equal(put(c, "past", "x", NULL, 0, now - 5), 0);
     assert_int_equal(put(c, "future", "x", NULL, 0, now + 3600), 0);
@@ -167,12 +127,6 @@ static void expiry(struct row_cluster *c, void *arg)
     assert_true(exists(c, "future"));
     assert_true(exists(c, "changed"));
     teardown(&f);
-}
-
-static void gc__expires_rows_whose_time_has_come(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, expiry, NULL);
 }
 
 static uint32_t expired;
@@ -186,13 +140,12 @@ static int expire_some(void *ctx, const struct shard *shard, struct slice name, 
     return slice_starts(name, SLICE("stuck")) ? -EAGAIN : 0;
 }
 
-static void stuck(struct row_cluster *c, void *arg)
+static void stuck(struct row_cluster *c)
 {
     uint64_t       now = (uint64_t)(env_wall(c->env) / NS_PER_S);
     struct fixture f;
     char           name[16];
 
-    (void)arg;
     setup(&f, c);
     for (uint32_t i = 0; i < f.gc->count; i++)
         f.gc->worker[i]->o.expire = expire_some;
@@ -207,22 +160,15 @@ static void stuck(struct row_cluster *c, void *arg)
     teardown(&f);
 }
 
-static void gc__passes_over_what_cannot_be_done_now(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, stuck, NULL);
-}
-
 /* --- Garbage. --- */
 
-static void garbage(struct row_cluster *c, void *arg)
+static void garbage(struct row_cluster *c)
 {
     Rs__Extent   **first, **second;
     size_t         first_count, second_count;
     struct fixture f;
     struct arena   arena;
 
-    (void)arg;
     setup(&f, c);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     first_count = write_blob(&f, &arena, "a", &first);
@@ -258,12 +204,6 @@ static void garbage(struct row_cluster *c, void *arg)
     teardown(&f);
 }
 
-static void gc__deletes_a_blob_only_when_its_row_does_not_name_it(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, garbage, NULL);
-}
-
 /* --- Orphans. --- */
 
 /* Of the blob, on all devices. */
@@ -280,7 +220,7 @@ static uint32_t chunks(struct fixture *f, Rs__Extent *const *extents)
     return n;
 }
 
-static void orphan(struct row_cluster *c, void *arg)
+static void orphan(struct row_cluster *c)
 {
     Rs__Extent        **dead, **named, **inherited, **open_extents;
     struct blob_writer *w;
@@ -289,7 +229,6 @@ static void orphan(struct row_cluster *c, void *arg)
     struct fixture      f;
     struct arena        arena;
 
-    (void)arg;
     setup_with(&f, c, 1);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     memset(buf->data, 'o', 8192);
@@ -323,20 +262,13 @@ static void orphan(struct row_cluster *c, void *arg)
     teardown(&f);
 }
 
-static void gc__deletes_a_blob_that_no_row_names_and_no_writer_holds(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, orphan, NULL);
-}
-
-static void young_orphan(struct row_cluster *c, void *arg)
+static void young_orphan(struct row_cluster *c)
 {
     Rs__Extent   **extents;
     struct fixture f;
     struct arena   arena;
     char           name[16];
 
-    (void)arg;
     setup_with(&f, c, 1);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     for (uint32_t i = 0; i < 4 * GC_ORPHAN_BATCH; i++) {
@@ -358,21 +290,14 @@ static void young_orphan(struct row_cluster *c, void *arg)
     teardown(&f);
 }
 
-static void gc__finds_a_young_orphan_without_asking_about_old_blobs(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, young_orphan, NULL);
-}
-
 /* A write of unknown outcome: one replica has it, and any later read may make it the value. */
-static void unsure(struct row_cluster *c, void *arg)
+static void unsure(struct row_cluster *c)
 {
     Rs__Extent   **extents;
     size_t         count;
     struct fixture f;
     struct arena   arena;
 
-    (void)arg;
     setup_with(&f, c, 1);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     count = write_blob(&f, &arena, "a", &extents);
@@ -393,32 +318,19 @@ static void unsure(struct row_cluster *c, void *arg)
     teardown(&f);
 }
 
-static void gc__keeps_a_blob_that_a_single_replica_names(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, unsure, NULL);
-}
-
 /* Mending asks from tasks of its own. It takes AddressSanitizer, or MALLOC_PERTURB_, to be sure that a freed ring is noticed. */
-static void ring_changes(struct row_cluster *c, void *arg)
+static void ring_changes(struct row_cluster *c)
 {
     struct blob_owner owner = { .name = SLICE("none"), .kind = { .k = 1, .m = 2 } };
     uint8_t           blob[BLOB_ID_BYTES] = { 1 };
     struct fixture    f;
     bool              named = true;
 
-    (void)arg;
     setup(&f, c);
     f.ring_changes = true;
     assert_int_equal(gc_blob_named(f.gc, blob, &owner, &named), 0);
     assert_false(named || f.ring_changes);
     teardown(&f);
-}
-
-static void gc__a_search_outlives_the_ring_it_began_with(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, ring_changes, NULL);
 }
 
 /* A write of a new blob that only the first replica accepted, and that another write then replaced. */
@@ -439,34 +351,31 @@ static void lose_write(struct fixture *f, struct arena *arena, struct row_target
     row_cluster_quiet(c);
 }
 
-static void lost_write(struct row_cluster *c, void *arg)
+static void lost_write(struct row_cluster *c, struct fixture *f)
 {
     const struct rpc_reply *reply;
     struct row_proposal     proposal;
     struct row_target       target;
     struct rpc_fan          fan;
-    struct fixture          f;
     struct arena            arena;
     Rs__RowValue            value;
     bool                    existed = false;
 
-    (void)arg;
-    setup(&f, c);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     /* The writer is first. */
-    lose_write(&f, &arena, &target, &proposal, &value);
+    lose_write(f, &arena, &target, &proposal, &value);
     assert_int_equal(row_write_resolve(&target, &proposal, (struct ballot) { 0 }, row_cluster_soon(c), &existed), 0);
     row_proposal_done(&proposal);
-    later(&f, 2);
-    assert_int_equal(read_blob(&f, value.extents, value.n_extents), 0);
+    later(f, 2);
+    assert_int_equal(read_blob(f, value.extents, value.n_extents), 0);
     /* Garbage collection is first. */
-    lose_write(&f, &arena, &target, &proposal, &value);
-    later(&f, 2);
-    assert_int_not_equal(read_blob(&f, value.extents, value.n_extents), 0);
+    lose_write(f, &arena, &target, &proposal, &value);
+    later(f, 2);
+    assert_int_not_equal(read_blob(f, value.extents, value.n_extents), 0);
     assert_int_equal(row_write_resolve(&target, &proposal, (struct ballot) { 0 }, row_cluster_soon(c), &existed), -E_UNSURE);
     row_proposal_done(&proposal);
     /* It comes between the writer's promises and its second try. */
-    lose_write(&f, &arena, &target, &proposal, &value);
+    lose_write(f, &arena, &target, &proposal, &value);
     struct ballot lost = proposal.ballot;
     proposal.ballot = row_next_ballot(c->client, lost);
     rpc_fan_open(&fan, c->rpc, row_cluster_soon(c));
@@ -476,18 +385,11 @@ static void lost_write(struct row_cluster *c, void *arg)
         assert_true(reply->code == 0 && ((const Rs__RowReadReply *)reply->message->head)->has_history);
     }
     rpc_fan_close(&fan);
-    later(&f, 2);
-    assert_int_not_equal(read_blob(&f, value.extents, value.n_extents), 0);
+    later(f, 2);
+    assert_int_not_equal(read_blob(f, value.extents, value.n_extents), 0);
     assert_int_equal(row_vote_collect(&target, &proposal, 0, row_cluster_soon(c), NULL, NULL), -E_OUTBID);
     row_proposal_done(&proposal);
     arena_done(&arena);
-    teardown(&f);
-}
-
-static void gc__never_takes_the_blob_of_a_write_that_is_tried_again(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, lost_write, NULL);
 }
 
 static struct gc_piece_limits roomy(void *ctx)
@@ -496,15 +398,12 @@ static struct gc_piece_limits roomy(void *ctx)
     return (struct gc_piece_limits) { .rows = 1000 };
 }
 
-static void recount(struct row_cluster *c, void *arg)
+static void recount(struct row_cluster *c, struct fixture *f)
 {
     Rs__RowValue        hidden = RS__ROW_VALUE__INIT;
     struct shard_record record;
     struct shard_stats  stats;
-    struct fixture      f;
 
-    (void)arg;
-    setup(&f, c);
     assert_int_equal(row_write(c->client, &c->shard, SLICE_NONE, &hidden, row_cluster_soon(c), NULL, NULL, NULL), 0);
     assert_int_equal(put(c, "object", "x", NULL, 0, 0), 0);
     for (uint8_t i = 0; i < 5; i++)
@@ -524,21 +423,14 @@ static void recount(struct row_cluster *c, void *arg)
         assert_int_equal(kv_write(c->device[i]->kv, batch), 0);
         kv_batch_free(batch);
         row_cluster_reopen(c->device[i]);
-        f.gc->worker[i * GC_JOBS + GC_SHARDS]->o.piece_limits = roomy;
+        f->gc->worker[i * GC_JOBS + GC_SHARDS]->o.piece_limits = roomy;
     }
     assert_int_equal(shard_stats(c->client, &c->shard, row_cluster_soon(c), &stats, NULL), 0);
     assert_int_equal(stats.uncounted, 0);
-    later(&f, 2);
+    later(f, 2);
     assert_int_equal(shard_stats(c->client, &c->shard, row_cluster_soon(c), &stats, NULL), 0);
     assert_int_equal(stats.uncounted, 5);
     assert_int_equal(stats.count, 1);
-    teardown(&f);
-}
-
-static void gc__counts_the_hidden_rows_that_an_earlier_release_wrote(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, recount, NULL);
 }
 
 /* --- In bulk. --- */
@@ -564,42 +456,31 @@ static uint32_t keys_everywhere(struct row_cluster *c, uint8_t kind)
     return keys(c->device[0], kind) + keys(c->device[1], kind) + keys(c->device[2], kind);
 }
 
-static void everything_goes(struct row_cluster *c, void *arg)
+static void everything_goes(struct row_cluster *c, struct fixture *f)
 {
     static const char *const counted[] = { "gc_blobs_deleted", "gc_expired", "purge_done", "row_bulk_erased", "gc_blobs_judged_singly" };
     Rs__Extent   **blobs[MANY];
-    struct fixture f;
     struct arena   arena;
     int64_t        before[5];
 
-    setup(&f, c);
-    (void)arg;
     for (int i = 0; i < 5; i++)
         before[i] = counter_value(counted[i]);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    make_garbage(&f, &arena, blobs, (uint64_t)(env_wall(c->env) / NS_PER_S) - 1);
+    make_garbage(f, &arena, blobs, (uint64_t)(env_wall(c->env) / NS_PER_S) - 1);
     for (int i = 0; i < 100 && keys_everywhere(c, 'r') + keys_everywhere(c, 'g'); i++)
-        later(&f, 1);
+        later(f, 1);
     assert_int_equal(keys_everywhere(c, 'r') + keys_everywhere(c, 'g') + keys_everywhere(c, 'b') + keys_everywhere(c, 'w'), 0);
     for (int i = 0; i < 4; i++)   /* Each was done once. */
         assert_int_equal(counter_value(counted[i]) - before[i], MANY);
     assert_int_equal(counter_value("gc_blobs_judged_singly"), before[4]);
     arena_done(&arena);
-    teardown(&f);
 }
 
-static void gc__does_each_entry_once_and_in_bulk(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, everything_goes, NULL);
-}
-
-static void erase_many(struct row_cluster *c, void *arg)
+static void erase_many(struct row_cluster *c)
 {
     struct row_at rows[3] = { { .name = SLICE("a") }, { .name = SLICE("b") }, { .name = SLICE("never") } };
     Rs__RowValue  value = RS__ROW_VALUE__INIT;
 
-    (void)arg;
     for (int i = 0; i < 2; i++)
         assert_int_equal(row_write(c->client, &c->shard, rows[i].name, &value, row_cluster_soon(c), &rows[i].ballot, NULL, NULL), 0);
     rows[2].ballot = rows[0].ballot;
@@ -623,19 +504,12 @@ static void erase_many(struct row_cluster *c, void *arg)
     assert_true(exists(c, "a"));
 }
 
-static void gc__deletes_in_bulk_only_what_was_not_written_again(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, erase_many, NULL);
-}
-
-static void erase_uncached(struct row_cluster *c, void *arg)
+static void erase_uncached(struct row_cluster *c)
 {
     struct row_at rows[MANY];
     Rs__RowValue  value = RS__ROW_VALUE__INIT;
     char          name[MANY][16];
 
-    (void)arg;
     for (int i = 0; i < MANY; i++) {
         snprintf(name[i], sizeof name[i], "k%02d", i);
         rows[i].name = slice_str(name[i]);
@@ -656,20 +530,13 @@ static void erase_uncached(struct row_cluster *c, void *arg)
     assert_true(exists(c, "k07-between"));
 }
 
-static void gc__loads_the_rows_of_a_bulk_delete_together(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, erase_uncached, NULL);
-}
-
 /* Before each round one more row is written: none, one outside the prefixes, one between them, one under the first. */
-static void probe_prefixes(struct row_cluster *c, void *arg)
+static void probe_prefixes(struct row_cluster *c)
 {
     static const char *const written[] = { NULL, "a", "h2", "h3-version" };
     struct row_probe probes[2] = { { .shard = c->shard, .name = SLICE("h3"), .prefix = true },
                                    { .shard = c->shard, .name = SLICE("h1"), .prefix = true } };
 
-    (void)arg;
     for (int i = 0; i < 4; i++) {
         if (written[i])
             assert_int_equal(put(c, written[i], "one", NULL, 0, 0), 0);
@@ -681,21 +548,14 @@ static void probe_prefixes(struct row_cluster *c, void *arg)
     }
 }
 
-static void gc__finds_the_one_row_under_many_prefixes(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, probe_prefixes, NULL);
-}
-
 /* The drive that is away is the one whose turn it is. */
-static void deferred(struct row_cluster *c, void *arg)
+static void deferred(struct row_cluster *c)
 {
     struct device *away = row_cluster_holder(c, 0);
     Rs__Extent   **blobs[MANY];
     struct fixture f;
     struct arena   arena;
 
-    (void)arg;
     setup(&f, c);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     make_garbage(&f, &arena, blobs, 0);
@@ -728,14 +588,8 @@ static void deferred(struct row_cluster *c, void *arg)
     teardown(&f);
 }
 
-static void gc__defers_what_a_drive_misses_and_goes_on(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, deferred, NULL);
-}
-
 /* As if all clocks had been a year ahead when the value was replaced. */
-static void ahead(struct row_cluster *c, void *arg)
+static void ahead(struct row_cluster *c)
 {
     struct device        *first = row_cluster_holder(c, 0);
     struct garbage_record record = { .replicas = 3, .name = SLICE("k") };
@@ -745,7 +599,6 @@ static void ahead(struct row_cluster *c, void *arg)
     struct arena          arena;
     uint8_t               key[1 + BLOB_ID_BYTES + 12] = { ROW_KEY_GARBAGE }, bytes[512];
 
-    (void)arg;
     setup(&f, c);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     write_blob(&f, &arena, "k", &blob);
@@ -766,12 +619,6 @@ static void ahead(struct row_cluster *c, void *arg)
     kv_batch_free(batch);
     arena_done(&arena);
     teardown(&f);
-}
-
-static void gc__collects_what_a_ballot_of_the_future_replaced(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, ahead, NULL);
 }
 
 static void gc__a_backlog_is_growing_only_while_it_grows(void **state)
@@ -804,25 +651,25 @@ static void gc__a_backlog_is_growing_only_while_it_grows(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(gc__a_search_outlives_the_ring_it_began_with),
-        cmocka_unit_test(gc__gives_a_replica_what_it_missed),
-        cmocka_unit_test(gc__repairs_the_slowest_replica_in_one_round),
-        cmocka_unit_test(gc__sends_only_the_pages_that_differ),
-        cmocka_unit_test(gc__finds_a_young_orphan_without_asking_about_old_blobs),
-        cmocka_unit_test(gc__purges_a_tombstone_that_every_replica_holds),
-        cmocka_unit_test(gc__expires_rows_whose_time_has_come),
-        cmocka_unit_test(gc__passes_over_what_cannot_be_done_now),
-        cmocka_unit_test(gc__deletes_a_blob_only_when_its_row_does_not_name_it),
-        cmocka_unit_test(gc__deletes_a_blob_that_no_row_names_and_no_writer_holds),
-        cmocka_unit_test(gc__keeps_a_blob_that_a_single_replica_names),
-        cmocka_unit_test(gc__never_takes_the_blob_of_a_write_that_is_tried_again),
-        cmocka_unit_test(gc__counts_the_hidden_rows_that_an_earlier_release_wrote),
-        cmocka_unit_test(gc__does_each_entry_once_and_in_bulk),
-        cmocka_unit_test(gc__deletes_in_bulk_only_what_was_not_written_again),
-        cmocka_unit_test(gc__loads_the_rows_of_a_bulk_delete_together),
-        cmocka_unit_test(gc__finds_the_one_row_under_many_prefixes),
-        cmocka_unit_test(gc__defers_what_a_drive_misses_and_goes_on),
-        cmocka_unit_test(gc__collects_what_a_ballot_of_the_future_replaced),
+        NAMED_ROW_CASE(gc__a_search_outlives_the_ring_it_began_with, ring_changes, 3, 3),
+        NAMED_GC_CASE(gc__gives_a_replica_what_it_missed, repair),
+        NAMED_GC_CASE(gc__repairs_the_slowest_replica_in_one_round, repair_below_floor),
+        NAMED_GC_CASE(gc__sends_only_the_pages_that_differ, repair_large),
+        NAMED_ROW_CASE(gc__finds_a_young_orphan_without_asking_about_old_blobs, young_orphan, 3, 3),
+        NAMED_GC_CASE(gc__purges_a_tombstone_that_every_replica_holds, purge),
+        NAMED_ROW_CASE(gc__expires_rows_whose_time_has_come, expiry, 3, 3),
+        NAMED_ROW_CASE(gc__passes_over_what_cannot_be_done_now, stuck, 3, 3),
+        NAMED_ROW_CASE(gc__deletes_a_blob_only_when_its_row_does_not_name_it, garbage, 3, 3),
+        NAMED_ROW_CASE(gc__deletes_a_blob_that_no_row_names_and_no_writer_holds, orphan, 3, 3),
+        NAMED_ROW_CASE(gc__keeps_a_blob_that_a_single_replica_names, unsure, 3, 3),
+        NAMED_GC_CASE(gc__never_takes_the_blob_of_a_write_that_is_tried_again, lost_write),
+        NAMED_GC_CASE(gc__counts_the_hidden_rows_that_an_earlier_release_wrote, recount),
+        NAMED_GC_CASE(gc__does_each_entry_once_and_in_bulk, everything_goes),
+        NAMED_ROW_CASE(gc__deletes_in_bulk_only_what_was_not_written_again, erase_many, 3, 3),
+        NAMED_ROW_CASE(gc__loads_the_rows_of_a_bulk_delete_together, erase_uncached, 3, 3),
+        NAMED_ROW_CASE(gc__finds_the_one_row_under_many_prefixes, probe_prefixes, 3, 3),
+        NAMED_ROW_CASE(gc__defers_what_a_drive_misses_and_goes_on, deferred, 3, 3),
+        NAMED_ROW_CASE(gc__collects_what_a_ballot_of_the_future_replaced, ahead, 3, 3),
         cmocka_unit_test(gc__a_backlog_is_growing_only_while_it_grows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

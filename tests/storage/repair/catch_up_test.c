@@ -5,12 +5,10 @@
 enum { OLD = 5000, MISSED = 30 };
 
 /* The time window is short, so only the backlog knows of the blobs when the drive returns. */
-static void catch_up__costs_what_was_missed(void *arg)
+static void catch_up__costs_what_was_missed(struct world *w)
 {
     struct mend_options options = {.small_fragments = 100, .again_ms = 300};
-    struct world *w = arg;
 
-    setup(w);
     outage_store_old(w, OLD);
     outage_scan(w);
     int64_t checked = counter_value("mend_blobs_checked"), repaired = outage_repaired();
@@ -30,7 +28,6 @@ static void catch_up__costs_what_was_missed(void *arg)
           outage_status(mend).blobs_degraded == 0);
     assert_compare(counter_value("mend_blobs_checked") - checked, <, OLD);
     mend_free(mend);
-    teardown(w);
 }
 
 static const uint8_t named_ahead[BLOB_ID_BYTES] = {[7] = 1}; /* Far older than its fragments. */
@@ -74,19 +71,16 @@ WAITS static uint64_t count_lost(struct world *w, struct mend_options options)
 }
 
 /* With a drive out, only one has its fragment when repair looks. Once the others never come, once they do. */
-static void count__a_blob_being_written_is_not_lost(void *arg)
+static void count__a_blob_being_written_is_not_lost(struct world *w)
 {
-    struct world *w = arg;
     uint32_t chunks;
 
-    setup(w);
     write_named_ahead(w);
     for (uint32_t d = 2; d < w->devices; d++)
         assert_int_equal(blob_store_delete(w->device[d]->blobs, named_ahead, &chunks), 0);
     outage_set(w, true);
     assert_int_equal(count_lost(w, (struct mend_options){0}), 1);
     assert_int_equal(count_lost(w, (struct mend_options){.ctx = w, .current = named_and_arriving}), 0);
-    teardown(w);
 }
 
 WAITS static int named_unless_failing(void *ctx, const uint8_t blob[BLOB_ID_BYTES],
@@ -98,14 +92,12 @@ WAITS static int named_unless_failing(void *ctx, const uint8_t blob[BLOB_ID_BYTE
     return *(int *)ctx;
 }
 
-static void count__an_unreadable_blob_that_may_be_needed_is_not_healthy(void *arg)
+static void count__an_unreadable_blob_that_may_be_needed_is_not_healthy(struct world *w)
 {
     static const int codes[] = {0, -ETIMEDOUT, -EAGAIN, -E_UNAVAILABLE, 0};
-    struct world *w = arg;
     uint32_t chunks;
     int code;
 
-    setup(w);
     write_named_ahead(w);
     for (uint32_t d = 2; d < w->devices; d++)
         assert_int_equal(blob_store_delete(w->device[d]->blobs, named_ahead, &chunks), 0);
@@ -120,7 +112,6 @@ static void count__an_unreadable_blob_that_may_be_needed_is_not_healthy(void *ar
         assert_int_equal(outage_status(mend).blobs_endangered, code != 0);
         mend_free(mend);
     }
-    teardown(w);
 }
 
 /* The cursor's time of the next scan, and nothing else in it. */
@@ -176,9 +167,9 @@ static void scan__keeps_its_period_when_clocks_are_set_back(void *arg)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        WORLD_CASE(catch_up__costs_what_was_missed, "replicated-3", 3),
-        WORLD_CASE(count__a_blob_being_written_is_not_lost, "ec-4-2", 6),
-        WORLD_CASE(count__an_unreadable_blob_that_may_be_needed_is_not_healthy, "ec-4-2", 6),
+        READY_CASE(catch_up__costs_what_was_missed, "replicated-3", 3),
+        READY_CASE(count__a_blob_being_written_is_not_lost, "ec-4-2", 6),
+        READY_CASE(count__an_unreadable_blob_that_may_be_needed_is_not_healthy, "ec-4-2", 6),
         WORLD_CASE(scan__keeps_its_period_when_clocks_are_set_back, "replicated-3", 3),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -399,7 +399,7 @@ static void keeps_task(void *arg)
     finish(f);
 }
 
-#define CASE(name, ...) { #name, run, NULL, NULL, &(struct world_case) { __VA_ARGS__ } }
+#define CASE(name, ...) { #name, run, NULL, NULL, &(struct world_case) { __VA_ARGS__, NULL } }
 
 int main(void)
 {

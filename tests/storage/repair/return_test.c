@@ -91,17 +91,13 @@ WAITS static bool surveys_unreadable(struct world *w)
     return survey.policy[0].unreadable;
 }
 
-static void survey__counts_lost_blobs_that_a_row_names(void *arg)
+static void survey__counts_lost_blobs_that_a_row_names(struct world *w)
 {
-    struct world *w = arg;
-
-    setup(w);
     outage_write(w, BLOBS);
     set_two(w, true);
     w->down[2] = true;
     w->device[2]->state = DEVICE_FAILED;
     assert_true(surveys_unreadable(w));
-    teardown(w);
 }
 
 WAITS static void expect_withheld(struct mend *mend, enum survey_doubt doubt)
@@ -125,13 +121,11 @@ WAITS static struct survey_policy survey_later(struct world *w, struct mend *men
     return survey.policy[0];
 }
 
-static void survey__waits_for_the_row_of_an_unreadable_blob(void *arg)
+static void survey__waits_for_the_row_of_an_unreadable_blob(struct world *w)
 {
-    struct world *w = arg;
     struct survey survey;
     int answer = -ETIMEDOUT;
 
-    setup(w);
     outage_write(w, BLOBS);
     set_two(w, true);
     w->down[2] = true;
@@ -144,7 +138,6 @@ static void survey__waits_for_the_row_of_an_unreadable_blob(void *arg)
     mend_run(mend);
     assert_true(is_surveyed(mend, &survey) && survey.policy[0].unreadable);
     mend_free(mend);
-    teardown(w);
 }
 
 /* Drive 2 stays in service for the others. It falls silent when a blob is about to be confirmed. */
@@ -158,14 +151,12 @@ static int silence_a_drive(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const s
     return 0;
 }
 
-static void survey__waits_for_a_silent_drive(void *arg)
+static void survey__waits_for_a_silent_drive(struct world *w)
 {
-    struct mend_options options = {.manual = true, .ctx = arg, .current = silence_a_drive};
-    struct world *w = arg;
+    struct mend_options options = {.manual = true, .ctx = w, .current = silence_a_drive};
     struct survey survey;
     struct mend *mend;
 
-    setup(w);
     outage_write(w, 1);
     set_two(w, true);
     options.rpc = w->rpc;
@@ -182,7 +173,6 @@ static void survey__waits_for_a_silent_drive(void *arg)
     mend_run(mend);
     assert_true(is_surveyed(mend, &survey) && !survey.policy[0].unreadable);
     mend_free(mend);
-    teardown(w);
 }
 
 static int name_nothing(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner,
@@ -212,14 +202,12 @@ WAITS static uint32_t backlogs(struct world *w)
     return count;
 }
 
-static void backlog__loses_garbage_and_keeps_uploads(void *arg)
+static void backlog__loses_garbage_and_keeps_uploads(struct world *w)
 {
-    struct world *w = arg;
     struct blob_alive upload;
     struct survey survey;
     uint8_t id[BLOB_ID_BYTES];
 
-    setup(w);
     outage_set(w, true);
     outage_write(w, BLOBS);
     blob_alive_enter(w->client, &upload, 0);
@@ -239,7 +227,6 @@ static void backlog__loses_garbage_and_keeps_uploads(void *arg)
     assert_true(is_surveyed(mend, &survey));
     assert_int_equal(survey.policy[0].tolerates[RING_DRIVE], SURVEY_UNLIMITED);
     mend_free(mend);
-    teardown(w);
 }
 
 static int count_question(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner,
@@ -253,14 +240,12 @@ static int count_question(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const st
 }
 
 /* Each question follows the read of a chunk's header. */
-static void rebuild__does_not_ask_about_each_blob_at_each_drive(void *arg)
+static void rebuild__does_not_ask_about_each_blob_at_each_drive(struct world *w)
 {
     enum { MANY = 100 };
-    struct world *w = arg;
     uint8_t blobs[MANY][BLOB_ID_BYTES];
     uint32_t asked = 0, count = 0;
 
-    setup(w);
     outage_write(w, MANY);
     assert_int_equal(blob_store_walk(w->device[0]->blobs, (uint8_t[BLOB_ID_BYTES]){0}, MANY, blobs, &count),
                      0);
@@ -271,7 +256,6 @@ static void rebuild__does_not_ask_about_each_blob_at_each_drive(void *arg)
     AWAIT(outage_repaired() - repaired >= MANY);
     assert_in_range(asked, MANY, 3 * MANY);
     mend_free(mend);
-    teardown(w);
 }
 
 static int answer_slowly(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner,
@@ -284,14 +268,12 @@ static int answer_slowly(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const str
     return task_sleep(NS_PER_S);
 }
 
-static void walk__drops_a_slow_batch_when_drives_return(void *arg)
+static void walk__drops_a_slow_batch_when_drives_return(struct world *w)
 {
     enum { MANY = 300 };
-    struct world *w = arg;
     uint32_t asked = 0;
     struct survey survey;
 
-    setup(w);
     outage_write(w, MANY);
     set_two(w, true);
     w->down[2] = true;
@@ -304,7 +286,6 @@ static void walk__drops_a_slow_batch_when_drives_return(void *arg)
     AWAIT(is_surveyed(mend, &survey) && !survey.policy[0].unreadable && outage_status(mend).blobs_lost == 0);
     assert_compare(asked, <, MANY / 10);
     mend_free(mend);
-    teardown(w);
 }
 
 /* Every partition is on drives 0 to 5, and the fragment of drive 2 moves to drive 6. */
@@ -366,12 +347,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WORLD_CASE(findings__end_when_a_drive_returns, "ec-4-2", DRIVES),
         WORLD_CASE(findings__count_what_a_leaving_drive_holds_for_others, "ec-4-2", DRIVES),
-        WORLD_CASE(survey__counts_lost_blobs_that_a_row_names, "ec-4-2", DRIVES),
-        WORLD_CASE(survey__waits_for_the_row_of_an_unreadable_blob, "ec-4-2", DRIVES),
-        WORLD_CASE(survey__waits_for_a_silent_drive, "ec-4-2", DRIVES),
-        WORLD_CASE(walk__drops_a_slow_batch_when_drives_return, "ec-4-2", DRIVES),
-        WORLD_CASE(rebuild__does_not_ask_about_each_blob_at_each_drive, "ec-4-2", DRIVES),
-        WORLD_CASE(backlog__loses_garbage_and_keeps_uploads, "ec-4-2", DRIVES),
+        READY_CASE(survey__counts_lost_blobs_that_a_row_names, "ec-4-2", DRIVES),
+        READY_CASE(survey__waits_for_the_row_of_an_unreadable_blob, "ec-4-2", DRIVES),
+        READY_CASE(survey__waits_for_a_silent_drive, "ec-4-2", DRIVES),
+        READY_CASE(walk__drops_a_slow_batch_when_drives_return, "ec-4-2", DRIVES),
+        READY_CASE(rebuild__does_not_ask_about_each_blob_at_each_drive, "ec-4-2", DRIVES),
+        READY_CASE(backlog__loses_garbage_and_keeps_uploads, "ec-4-2", DRIVES),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -31,14 +31,12 @@ static struct scrub *scrub_of(struct world *w, bool manual, uint64_t bytes_per_s
     return scrub;
 }
 
-static void rot_task(void *arg)
+static void rot_task(struct world *w)
 {
-    struct world *w = arg;
     Rs__Extent  **e[BLOBS];
     size_t        n[BLOBS];
     char          command[512];
 
-    setup(w);
     struct scrub *scrub = scrub_of(w, true, 0);
     struct mend  *mend = mend_of(w);
     for (int i = 0; i < BLOBS; i++)
@@ -71,18 +69,15 @@ static void rot_task(void *arg)
     }
     mend_free(mend);
     scrub_free(scrub);
-    teardown(w);
 }
 
-static void restart_task(void *arg)
+static void restart_task(struct world *w)
 {
-    struct world       *w = arg;
     struct scrub_status s = { 0 };
     Rs__Extent        **e;
     uint64_t            read;
     size_t              n;
 
-    setup(w);
     for (int i = 0; i < BLOBS; i++)
         assert_int_equal(put(w, SIZE, 0, &e, &n), 0);
     struct scrub *scrub = scrub_of(w, false, 2 * SIZE);
@@ -110,17 +105,14 @@ static void restart_task(void *arg)
     assert_true(s.seconds_left > SCRUB_PERIOD_S - 3600);
     assert_false(scrub_status(scrub, w->devices, &s));
     scrub_free(scrub);
-    teardown(w);
 }
 
-static void limit_task(void *arg)
+static void limit_task(struct world *w)
 {
-    struct world       *w = arg;
     struct scrub_status s;
     Rs__Extent        **e;
     size_t              n;
 
-    setup(w);
     for (int i = 0; i < 4; i++)
         assert_int_equal(put(w, SIZE, 0, &e, &n), 0);
     struct scrub *scrub = scrub_of(w, false, 100);
@@ -134,7 +126,6 @@ static void limit_task(void *arg)
     AWAIT(scrub_status(scrub, 0, &s) && !s.reading);
     assert_int_equal(s.bytes_read, 4 * SIZE);
     scrub_free(scrub);
-    teardown(w);
 }
 
 /* --- Rows. --- */
@@ -173,12 +164,10 @@ static void spoil(struct world *w, uint16_t device, enum row_key_kind kind, cons
     kv_batch_free(batch);
 }
 
-static void rows_task(void *arg)
+static void rows_task(struct world *w)
 {
     enum { ROWS = 150 };
-    struct world *w = arg;
 
-    setup(w);
     struct shard  shard = { .id = { 9 }, .ring = w->ring };
     struct scrub *scrub;
     int64_t       before = counter_value("scrub_rows");
@@ -197,17 +186,16 @@ static void rows_task(void *arg)
     for (uint32_t i = 0; i < w->devices; i++)
         assert_int_equal(w->device[i]->state, DEVICE_IN_SERVICE);
     scrub_free(scrub);
-    teardown(w);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        NAMED_WORLD_CASE(scrub__finds_rot_that_mending_heals_replicated, rot_task, "replicated-3", 4),
-        NAMED_WORLD_CASE(scrub__finds_rot_that_mending_heals_ec, rot_task, "ec-4-2", 6),
-        NAMED_WORLD_CASE(scrub__finds_damaged_rows, rows_task, "replicated-3", 3),
-        NAMED_WORLD_CASE(scrub__goes_on_after_a_restart, restart_task, "replicated-1", 1),
-        NAMED_WORLD_CASE(scrub__its_sleep_and_estimate_follow_the_limit, limit_task, "replicated-1", 1),
+        READY_WORLD_CASE(scrub__finds_rot_that_mending_heals_replicated, rot_task, "replicated-3", 4),
+        READY_WORLD_CASE(scrub__finds_rot_that_mending_heals_ec, rot_task, "ec-4-2", 6),
+        READY_WORLD_CASE(scrub__finds_damaged_rows, rows_task, "replicated-3", 3),
+        READY_WORLD_CASE(scrub__goes_on_after_a_restart, restart_task, "replicated-1", 1),
+        READY_WORLD_CASE(scrub__its_sleep_and_estimate_follow_the_limit, limit_task, "replicated-1", 1),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,6 @@
 /* Rows on real devices in one process: writes, reads, conditions, repair,
  * listings, restart. */
+#include "tests/lib/cases.h"
 #include "tests/lib/test.h"
 
 #include <stdio.h>
@@ -127,11 +128,10 @@ static void assert_replica_has(struct row_cluster *c, uint32_t slot, size_t size
     arena_done(&arena);
 }
 
-static void replaces(struct row_cluster *c, void *arg)
+static void replaces(struct row_cluster *c)
 {
     struct arena arena;
 
-    (void)arg;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     assert_int_equal(put(c, "a", "one", 4096), 0);
     row_cluster_quiet(c);
@@ -163,19 +163,12 @@ static void replaces(struct row_cluster *c, void *arg)
     arena_done(&arena);
 }
 
-static void row_replace__leaves_the_data_on_a_quorum(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, replaces, NULL);
-}
-
 /* The clock of a proxy was a day ahead for a moment. Once it is right again, so are its ballots. */
-static void clock_that_jumped(struct row_cluster *c, void *arg)
+static void clock_that_jumped(struct row_cluster *c)
 {
     struct row_client *client = c->client;
     struct hlc         hlc;
 
-    (void)arg;
     hlc_init(&hlc, c->env);
     hlc.last = hlc_next(&c->hlc) + hlc_of_ms(86400000);
     c->client = row_client_new(c->rpc, &hlc);
@@ -188,19 +181,12 @@ static void clock_that_jumped(struct row_cluster *c, void *arg)
     assert_int_equal(put(c, "a", "three", 0), 0);
 }
 
-static void row_client__clock_that_jumped_is_followed_back(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, clock_that_jumped, NULL);
-}
-
-static void limits(struct row_cluster *c, void *arg)
+static void limits(struct row_cluster *c)
 {
     static uint8_t name[ROW_NAME_MAX + 1];
     struct arena   arena;
     struct error   err = { 0 };
 
-    (void)arg;
     memset(name, 'n', sizeof name);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     assert_int_equal(row_write(c->client, &c->shard, slice_of(name, ROW_NAME_MAX), make_value(&arena, "m", ROW_INLINE_MAX),
@@ -210,12 +196,6 @@ static void limits(struct row_cluster *c, void *arg)
     assert_int_equal(row_write(c->client, &c->shard, SLICE("b"), make_value(&arena, "m", ROW_INLINE_MAX + 1),
                                row_cluster_soon(c), NULL, NULL, &err), -E_LIMIT);
     arena_done(&arena);
-}
-
-static void row_client__refuses_what_is_too_large(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, limits, NULL);
 }
 
 static void one_down(struct row_cluster *c, void *arg)
@@ -247,9 +227,8 @@ static void row_client__survives_one_of_three(void **state)
     assert_true(counter_value("row_read_repairs") > 0);
 }
 
-static void two_down(struct row_cluster *c, void *arg)
+static void two_down(struct row_cluster *c)
 {
-    (void)arg;
     assert_int_equal(put(c, "a", "one", 1), 0);
     row_cluster_down(row_cluster_holder(c, 0));
     row_cluster_down(row_cluster_holder(c, 1));
@@ -261,12 +240,6 @@ static void two_down(struct row_cluster *c, void *arg)
         row_cluster_up(row_cluster_holder(c, i));
     const char *now = get(c, "a");
     assert_true(strcmp(now, "one") == 0 || strcmp(now, "two") == 0);
-}
-
-static void row_client__says_unsure_only_when_it_is(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, two_down, NULL);
 }
 
 /* --- Conditional writes. --- */
@@ -369,12 +342,11 @@ static void racer_task(void *arg)
     ++*r->done;
 }
 
-static void race(struct row_cluster *c, void *arg)
+static void race(struct row_cluster *c)
 {
     uint32_t     done = 0, won = 0, unsure = 0;
     struct racer racer = { c, &done, &won, &unsure };
 
-    (void)arg;
     for (int i = 0; i < 6; i++)
         assert_int_equal(env_spawn(c->env, "racer", racer_task, &racer), 0);
     while (done < 6)
@@ -385,19 +357,12 @@ static void race(struct row_cluster *c, void *arg)
     assert_true(won > 0);
 }
 
-static void row_update__concurrent_increments_are_not_lost(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, race, NULL);
-}
-
 /* --- Restart. --- */
 
-static void reopen(struct row_cluster *c, void *arg)
+static void reopen(struct row_cluster *c)
 {
     struct shard_stats stats;
 
-    (void)arg;
     for (int i = 0; i < 300; i++) {
         char name[16];
         snprintf(name, sizeof name, "k%03d", i);
@@ -411,12 +376,6 @@ static void reopen(struct row_cluster *c, void *arg)
     assert_int_equal(shard_stats(c->client, &c->shard, row_cluster_soon(c), &stats, NULL), 0);
     assert_int_equal(stats.count, 299);
     assert_int_equal(stats.bytes, 299 * 5000);
-}
-
-static void row_store__keeps_everything_over_a_restart(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, reopen, NULL);
 }
 
 /* --- Sums. --- */
@@ -469,12 +428,11 @@ static void shard_stats_agreed__has_the_writes_that_replicas_missed(void **state
     row_cluster_run(3, 3, missed_writes, &(uint32_t) { 1 });
 }
 
-static void written_in_the_future(struct row_cluster *c, void *arg)
+static void written_in_the_future(struct row_cluster *c)
 {
     struct shard_stats stats;
     bool               agreed = true;
 
-    (void)arg;
     put_without(c, 0, "a", 1);
     put_without(c, 1, "b", 1);
     assert_int_equal(hlc_observe(&c->hlc, hlc_of_ms((uint64_t)(env_wall(c->env) / NS_PER_MS) + HLC_AHEAD_MAX_MS - 1000)), 0);
@@ -485,13 +443,7 @@ static void written_in_the_future(struct row_cluster *c, void *arg)
     assert_false(agreed);
 }
 
-static void shard_stats_agreed__takes_no_write_of_the_future_for_quiet(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, written_in_the_future, NULL);
-}
-
-static void differences(struct row_cluster *c, void *arg)
+static void differences(struct row_cluster *c)
 {
     enum { RECENT_MS = 500, PURGE_MS = 5000 };
     static const struct { uint64_t age_ms; uint8_t flags; bool differs; } cases[] = {
@@ -502,7 +454,6 @@ static void differences(struct row_cluster *c, void *arg)
     struct row_target target = { .client = c->client };
     struct row_walk   walk = { .target = &target, .got = 3, .members = 1 };   /* The second replica lacks the row. */
 
-    (void)arg;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         walk.entry[0] = (struct row_range_entry) { .ballot = { hlc_of_ms(now_ms - cases[i].age_ms), 1 }, .flags = cases[i].flags };
         assert_int_equal(row_walk_differs(&walk, now_ms, RECENT_MS, PURGE_MS), cases[i].differs);
@@ -510,12 +461,6 @@ static void differences(struct row_cluster *c, void *arg)
     walk.members = 3;   /* It has what the old tombstone deleted. */
     walk.entry[1].ballot = (struct ballot) { 1, 1 };
     assert_true(row_walk_differs(&walk, now_ms, RECENT_MS, PURGE_MS));
-}
-
-static void row_walk_differs__spares_recent_writes_and_purged_tombstones(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, differences, NULL);
 }
 
 /* --- Configurations. --- */
@@ -534,12 +479,11 @@ static int set_config(struct row_cluster *c, bool sealed, struct ballot *ret_bal
     return rc;
 }
 
-static void configs(struct row_cluster *c, void *arg)
+static void configs(struct row_cluster *c)
 {
     struct ballot first, second;
     bool          existed = false;
 
-    (void)arg;
     assert_int_equal(set_config(c, false, &first), 0);
     c->shard.config = first;
     assert_int_equal(put(c, "a", "one", 0), 0);
@@ -571,11 +515,10 @@ static bool in_service(void *ctx, uint16_t device)
 }
 
 /* -E_STALE makes callers write again under another ballot: no replica may be left that could take the first. */
-static void stale_and_not_now(struct row_cluster *c, void *arg)
+static void stale_and_not_now(struct row_cluster *c)
 {
     struct ballot second;
 
-    (void)arg;
     assert_int_equal(set_config(c, false, &c->shard.config), 0);
     row_cluster_quiet(c);
     row_cluster_down(row_cluster_holder(c, 0));
@@ -586,12 +529,6 @@ static void stale_and_not_now(struct row_cluster *c, void *arg)
     row_cluster_up(row_cluster_holder(c, 0));
 }
 
-static void row_client__takes_no_new_ballot_while_a_duplicate_could_be_accepted(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, stale_and_not_now, NULL);
-}
-
 static bool all_but_the_first(void *ctx, uint16_t device)
 {
     struct row_cluster *c = ctx;
@@ -600,9 +537,8 @@ static bool all_but_the_first(void *ctx, uint16_t device)
 }
 
 /* As in a rolling restart, between two looks at the devices. */
-static void one_back_another_gone(struct row_cluster *c, void *arg)
+static void one_back_another_gone(struct row_cluster *c)
 {
-    (void)arg;
     row_client_devices(c->client, all_but_the_first, c);
     row_cluster_down(row_cluster_holder(c, 0));
     assert_int_equal(put(c, "a", "one", 0), 0);
@@ -613,36 +549,24 @@ static void one_back_another_gone(struct row_cluster *c, void *arg)
     row_cluster_up(row_cluster_holder(c, 1));
 }
 
-static void row_client__asks_a_device_thought_out_when_the_others_fail(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, one_back_another_gone, NULL);
-}
-
-static void row_client__requests_are_bound_by_the_configuration(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, configs, NULL);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(row_client__writes_and_reads),
-        cmocka_unit_test(row_client__clock_that_jumped_is_followed_back),
-        cmocka_unit_test(row_client__refuses_what_is_too_large),
+        NAMED_ROW_CASE(row_client__clock_that_jumped_is_followed_back, clock_that_jumped, 3, 3),
+        NAMED_ROW_CASE(row_client__refuses_what_is_too_large, limits, 3, 3),
         cmocka_unit_test(row_client__survives_one_of_three),
-        cmocka_unit_test(row_client__asks_a_device_thought_out_when_the_others_fail),
-        cmocka_unit_test(row_client__says_unsure_only_when_it_is),
-        cmocka_unit_test(row_replace__leaves_the_data_on_a_quorum),
+        NAMED_ROW_CASE(row_client__asks_a_device_thought_out_when_the_others_fail, one_back_another_gone, 3, 3),
+        NAMED_ROW_CASE(row_client__says_unsure_only_when_it_is, two_down, 3, 3),
+        NAMED_ROW_CASE(row_replace__leaves_the_data_on_a_quorum, replaces, 3, 3),
         cmocka_unit_test(row_update__writes_only_if_the_condition_holds),
-        cmocka_unit_test(row_update__concurrent_increments_are_not_lost),
+        NAMED_ROW_CASE(row_update__concurrent_increments_are_not_lost, race, 3, 3),
         cmocka_unit_test(shard_stats_agreed__has_the_writes_that_replicas_missed),
-        cmocka_unit_test(shard_stats_agreed__takes_no_write_of_the_future_for_quiet),
-        cmocka_unit_test(row_walk_differs__spares_recent_writes_and_purged_tombstones),
-        cmocka_unit_test(row_store__keeps_everything_over_a_restart),
-        cmocka_unit_test(row_client__takes_no_new_ballot_while_a_duplicate_could_be_accepted),
-        cmocka_unit_test(row_client__requests_are_bound_by_the_configuration),
+        NAMED_ROW_CASE(shard_stats_agreed__takes_no_write_of_the_future_for_quiet, written_in_the_future, 3, 3),
+        NAMED_ROW_CASE(row_walk_differs__spares_recent_writes_and_purged_tombstones, differences, 3, 3),
+        NAMED_ROW_CASE(row_store__keeps_everything_over_a_restart, reopen, 3, 3),
+        NAMED_ROW_CASE(row_client__takes_no_new_ballot_while_a_duplicate_could_be_accepted, stale_and_not_now, 3, 3),
+        NAMED_ROW_CASE(row_client__requests_are_bound_by_the_configuration, configs, 3, 3),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,6 @@
 /* Listings against a model: random rows, of which each replica missed some,
  * and random ranges, forward and reverse, plain and folded. */
+#include "tests/lib/cases.h"
 #include "tests/lib/test.h"
 
 #include <stdio.h>
@@ -173,12 +174,11 @@ static void row_list__agrees_with_a_model(void **state)
 
 /* --- A fold of many names is skipped, not walked. --- */
 
-static void big_fold(struct row_cluster *c, void *arg)
+static void big_fold(struct row_cluster *c)
 {
     static struct model m;
     struct row_range    r = { .limit = 10, .delimiter = SLICE("/") };
 
-    (void)arg;
     m.count = 500;
     for (uint32_t i = 0; i < m.count; i++) {
         snprintf(m.name[i], sizeof m.name[i], i < 490 ? "big/%04u" : "c%04u", i);
@@ -194,13 +194,7 @@ static void big_fold(struct row_cluster *c, void *arg)
     assert_true(counter_value("row_scan_rows") - before < 3 * 100);
 }
 
-static void row_list__skips_a_fold_by_seeking(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, big_fold, NULL);
-}
-
-static void page_through_tombstones(struct row_cluster *c, void *arg)
+static void page_through_tombstones(struct row_cluster *c)
 {
     static struct model m;
     struct row_range    r = { .limit = 10, .with_tombstones = true };
@@ -208,7 +202,6 @@ static void page_through_tombstones(struct row_cluster *c, void *arg)
     struct arena        arena;
     uint32_t            seen = 0;
 
-    (void)arg;
     m.count = 500;
     for (uint32_t i = 0; i < m.count; i++) {
         snprintf(m.name[i], sizeof m.name[i], "%04u", i);
@@ -229,20 +222,13 @@ static void page_through_tombstones(struct row_cluster *c, void *arg)
     arena_done(&arena);
 }
 
-static void row_list__reads_no_more_tombstones_than_a_page_has(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, page_through_tombstones, NULL);
-}
-
-static void limits(struct row_cluster *c, void *arg)
+static void limits(struct row_cluster *c)
 {
     struct row_range r = { .limit = 0 };
     struct row_page  page;
     struct arena     arena;
     struct error     err = { 0 };
 
-    (void)arg;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     assert_int_equal(row_list(c->client, &c->shard, &r, row_cluster_soon(c), &arena, &page, &err), -E_LIMIT);
     r.limit = ROW_PAGE_MAX + 1;
@@ -262,19 +248,13 @@ static void limits(struct row_cluster *c, void *arg)
     arena_done(&arena);
 }
 
-static void row_list__has_limits_and_needs_a_quorum(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, limits, NULL);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(row_list__agrees_with_a_model),
-        cmocka_unit_test(row_list__skips_a_fold_by_seeking),
-        cmocka_unit_test(row_list__reads_no_more_tombstones_than_a_page_has),
-        cmocka_unit_test(row_list__has_limits_and_needs_a_quorum),
+        NAMED_ROW_CASE(row_list__skips_a_fold_by_seeking, big_fold, 3, 3),
+        NAMED_ROW_CASE(row_list__reads_no_more_tombstones_than_a_page_has, page_through_tombstones, 3, 3),
+        NAMED_ROW_CASE(row_list__has_limits_and_needs_a_quorum, limits, 3, 3),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

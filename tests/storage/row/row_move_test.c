@@ -1,4 +1,5 @@
 /* A ring changes under real devices: epochs, copying, leaving, restarts. */
+#include "tests/lib/cases.h"
 #include "tests/lib/test.h"
 
 #include <stdio.h>
@@ -165,11 +166,10 @@ static int64_t rows_on(struct fixture *f, uint16_t device)
         task_sleep(5 * NS_PER_MS);                                                                 \
     }
 
-static void moves(struct row_cluster *c, void *arg)
+static void moves(struct row_cluster *c)
 {
     struct fixture f;
 
-    (void)arg;
     setup(&f, c);
     for (uint32_t i = 0; i < ROWS; i++)
         assert_int_equal(write_row(c, i, i + 1), 0);
@@ -189,19 +189,12 @@ static void moves(struct row_cluster *c, void *arg)
     teardown(&f);
 }
 
-static void row_move__joining_device_gets_all_rows_and_leaving_one_drops_them(void **state)
-{
-    (void)state;
-    row_cluster_run(DEVICES, REPLICAS, moves, NULL);
-}
-
 /* The survivor missed the last write. */
-static void recovers(struct row_cluster *c, void *arg)
+static void recovers(struct row_cluster *c)
 {
     struct device *survivor = row_cluster_holder(c, 0), *other = row_cluster_holder(c, 2);
     struct fixture f;
 
-    (void)arg;
     setup(&f, c);
     for (uint32_t i = 0; i < ROWS; i++)
         assert_int_equal(write_row(c, i, i + 1), 0);
@@ -226,14 +219,8 @@ static void recovers(struct row_cluster *c, void *arg)
     teardown(&f);
 }
 
-static void row_move__copies_from_a_minority_only_when_the_others_are_declared_lost(void **state)
-{
-    (void)state;
-    row_cluster_run(DEVICES, REPLICAS, recovers, NULL);
-}
-
 /* A client that does not know of the change counts the old replicas. */
-static void refuses(struct row_cluster *c, void *arg)
+static void refuses(struct row_cluster *c)
 {
     struct row_client *old = row_client_new(c->rpc, &c->hlc);
     struct row_rings  *behind = row_rings_new();
@@ -241,7 +228,6 @@ static void refuses(struct row_cluster *c, void *arg)
     struct fixture     f;
     int64_t            refused;
 
-    (void)arg;
     setup(&f, c);
     assert_int_equal(row_rings_set(behind, c->ring), 0);
     row_client_follow(old, behind);
@@ -263,19 +249,12 @@ static void refuses(struct row_cluster *c, void *arg)
     row_rings_free(behind);
 }
 
-static void row_move__older_epoch_is_refused(void **state)
-{
-    (void)state;
-    row_cluster_run(DEVICES, REPLICAS, refuses, NULL);
-}
-
 /* What was adopted is durable: a store that ran back would not be followed. */
-static void remembers(struct row_cluster *c, void *arg)
+static void remembers(struct row_cluster *c)
 {
     struct row_rings *first = row_rings_new();
     struct fixture    f;
 
-    (void)arg;
     setup(&f, c);
     assert_int_equal(row_rings_set(first, c->ring), 0);
     publish(&f, joint(&f, f.from, f.to));
@@ -294,18 +273,11 @@ static void remembers(struct row_cluster *c, void *arg)
     row_rings_free(first);
 }
 
-static void row_move__epoch_survives_a_restart(void **state)
-{
-    (void)state;
-    row_cluster_run(DEVICES, REPLICAS, remembers, NULL);
-}
-
 /* It left, the others deleted and purged, and it comes back with what it had kept. */
-static void comes_back(struct row_cluster *c, void *arg)
+static void comes_back(struct row_cluster *c)
 {
     struct fixture f;
 
-    (void)arg;
     setup(&f, c);
     assert_int_equal(write_row(c, 1, 5), 0);
     assert_int_equal(write_row(c, 2, 5), 0);
@@ -330,14 +302,8 @@ static void comes_back(struct row_cluster *c, void *arg)
     teardown(&f);
 }
 
-static void row_move__device_that_comes_back_joins_empty(void **state)
-{
-    (void)state;
-    row_cluster_run(DEVICES, REPLICAS, comes_back, NULL);
-}
-
 /* A shard whose sum says that rows are left, and none is: it goes all the same, and the ring can be adopted. */
-static void drifted(struct row_cluster *c, void *arg)
+static void drifted(struct row_cluster *c)
 {
     struct shard_record record = { .count = 1, .hash = 77, .replicas = REPLICAS };
     uint8_t             id[SHARD_ID_BYTES] = { 0xee }, bytes[SHARD_RECORD_BYTES];
@@ -346,7 +312,6 @@ static void drifted(struct row_cluster *c, void *arg)
     bool                any = false;
     struct slice        name = row_key_make(&key, ROW_KEY_SHARD, id, SLICE_NONE);
 
-    (void)arg;
     assert_non_null(batch);
     shard_record_encode(&record, name, bytes);
     assert_int_equal(kv_batch_put(batch, name, slice_of(bytes, sizeof bytes)), 0);
@@ -359,18 +324,11 @@ static void drifted(struct row_cluster *c, void *arg)
     assert_false(any);
 }
 
-static void row_move__shard_with_a_wrong_sum_is_forgotten(void **state)
-{
-    (void)state;
-    row_cluster_run(DEVICES, REPLICAS, drifted, NULL);
-}
-
 /* A failed write from a clock that was an hour ahead lies on a replica that stays. */
-static void left_ahead(struct row_cluster *c, void *arg)
+static void left_ahead(struct row_cluster *c)
 {
     struct fixture f;
 
-    (void)arg;
     setup(&f, c);
     assert_int_equal(write_row(c, 0, 1), 0);
     row_cluster_quiet(c);
@@ -384,12 +342,6 @@ static void left_ahead(struct row_cluster *c, void *arg)
     settle(&f);
     assert_int_equal(read_row(c, 0), 1);
     teardown(&f);
-}
-
-static void row_move__a_failed_write_that_is_ahead_is_not_copied(void **state)
-{
-    (void)state;
-    row_cluster_run(DEVICES, REPLICAS, left_ahead, NULL);
 }
 
 static bool is_limited(void *ctx)
@@ -411,14 +363,13 @@ static void sync_rows(struct fixture *f, struct gc *gc)
     WAIT_FOR(rows_on(f, f->from) == ROWS);
 }
 
-static void sync_under_limit(struct row_cluster *c, void *arg)
+static void sync_under_limit(struct row_cluster *c)
 {
     struct fixture    f;
     struct gc        *gc;
     struct gc_options options = { .rpc = c->rpc, .hlc = &c->hlc, .rows = c->client, .ctx = &f, .index_ring = find_index_ring,
                                   .repair_ms = 1, .manual = true };
 
-    (void)arg;
     setup(&f, c);
     for (uint32_t i = 1; i < ROWS; i++)
         assert_int_equal(write_row(c, i, 1), 0);
@@ -449,23 +400,17 @@ static void sync_under_limit(struct row_cluster *c, void *arg)
     teardown(&f);
 }
 
-static void row_move__anti_entropy_fills_no_joining_device_under_a_limit(void **state)
-{
-    (void)state;
-    row_cluster_run(DEVICES, REPLICAS, sync_under_limit, NULL);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(row_move__copies_from_a_minority_only_when_the_others_are_declared_lost),
-        cmocka_unit_test(row_move__joining_device_gets_all_rows_and_leaving_one_drops_them),
-        cmocka_unit_test(row_move__a_failed_write_that_is_ahead_is_not_copied),
-        cmocka_unit_test(row_move__anti_entropy_fills_no_joining_device_under_a_limit),
-        cmocka_unit_test(row_move__older_epoch_is_refused),
-        cmocka_unit_test(row_move__epoch_survives_a_restart),
-        cmocka_unit_test(row_move__device_that_comes_back_joins_empty),
-        cmocka_unit_test(row_move__shard_with_a_wrong_sum_is_forgotten),
+        NAMED_ROW_CASE(row_move__copies_from_a_minority_only_when_the_others_are_declared_lost, recovers, DEVICES, REPLICAS),
+        NAMED_ROW_CASE(row_move__joining_device_gets_all_rows_and_leaving_one_drops_them, moves, DEVICES, REPLICAS),
+        NAMED_ROW_CASE(row_move__a_failed_write_that_is_ahead_is_not_copied, left_ahead, DEVICES, REPLICAS),
+        NAMED_ROW_CASE(row_move__anti_entropy_fills_no_joining_device_under_a_limit, sync_under_limit, DEVICES, REPLICAS),
+        NAMED_ROW_CASE(row_move__older_epoch_is_refused, refuses, DEVICES, REPLICAS),
+        NAMED_ROW_CASE(row_move__epoch_survives_a_restart, remembers, DEVICES, REPLICAS),
+        NAMED_ROW_CASE(row_move__device_that_comes_back_joins_empty, comes_back, DEVICES, REPLICAS),
+        NAMED_ROW_CASE(row_move__shard_with_a_wrong_sum_is_forgotten, drifted, DEVICES, REPLICAS),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

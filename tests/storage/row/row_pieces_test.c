@@ -1,4 +1,5 @@
 /* Shards in several places: the map, and rows that move while they are in use. */
+#include "tests/lib/cases.h"
 #include "tests/lib/test.h"
 
 #include <stdio.h>
@@ -252,13 +253,12 @@ static const char *name_of(char name[16], int i)
     return name;
 }
 
-static void grow_and_shrink(struct row_cluster *c, void *arg)
+static void grow_and_shrink(struct row_cluster *c)
 {
     static char    all[4096], again[4096];
     struct fixture f;
     char           name[16];
 
-    (void)arg;
     setup(&f, c, 40);
     assert_int_equal(put(c, "\x01hidden? no", "first", false), 0);
     for (int i = 0; i < 150; i++)
@@ -290,21 +290,14 @@ static void grow_and_shrink(struct row_cluster *c, void *arg)
     gc_free(f.gc);
 }
 
-static void pieces__shard_grows_and_shrinks(void **state)
-{
-    (void)state;
-    row_cluster_run(6, 3, grow_and_shrink, NULL);
-}
-
 /* Each device misses some writes of each piece. */
-static void missed_in_pieces(struct row_cluster *c, void *arg)
+static void missed_in_pieces(struct row_cluster *c)
 {
     struct shard_stats stats;
     struct fixture     f;
     char               name[16];
     bool               agreed = false;
 
-    (void)arg;
     setup(&f, c, 12);
     for (int i = 0; i < 24; i++)
         assert_int_equal(put(c, name_of(name, i), "1", false), 0);
@@ -328,12 +321,6 @@ static void missed_in_pieces(struct row_cluster *c, void *arg)
     assert_int_equal(stats.count, 24);
     assert_int_equal(stats.bytes, 48);
     gc_free(f.gc);
-}
-
-static void pieces__sums_have_the_writes_that_replicas_missed(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, missed_in_pieces, NULL);
 }
 
 struct writer {
@@ -365,14 +352,13 @@ static void write_task(void *arg)
 }
 
 /* Rows are written and read while they move; each reader sees what was written last. */
-static void move_under_load(struct row_cluster *c, void *arg)
+static void move_under_load(struct row_cluster *c)
 {
     struct wait_group group = { 0 };
     struct writer     w[4];
     struct fixture    f;
     int64_t           moves = counter_value("row_pieces_moves");
 
-    (void)arg;
     setup(&f, c, 20);
     for (int i = 0; i < 4; i++) {
         w[i] = (struct writer) { .c = c, .first = i, .group = &group };
@@ -389,12 +375,6 @@ static void move_under_load(struct row_cluster *c, void *arg)
     wait_group_wait(&group, TASK_FOREVER);
     settle(&f, 120);
     gc_free(f.gc);
-}
-
-static void pieces__move_under_load(void **state)
-{
-    (void)state;
-    row_cluster_run(6, 3, move_under_load, NULL);
 }
 
 /* --- One move, step by step. --- */
@@ -726,9 +706,9 @@ int main(void)
         cmocka_unit_test(pieces__nothing_is_left_of_a_joined_piece),
         cmocka_unit_test(pieces__a_move_that_is_tried_again_is_another_one),
         cmocka_unit_test(pieces__at_their_limits_they_can_still_be_joined),
-        cmocka_unit_test(pieces__shard_grows_and_shrinks),
-        cmocka_unit_test(pieces__move_under_load),
-        cmocka_unit_test(pieces__sums_have_the_writes_that_replicas_missed),
+        NAMED_ROW_CASE(pieces__shard_grows_and_shrinks, grow_and_shrink, 6, 3),
+        NAMED_ROW_CASE(pieces__move_under_load, move_under_load, 6, 3),
+        NAMED_ROW_CASE(pieces__sums_have_the_writes_that_replicas_missed, missed_in_pieces, 3, 3),
         cmocka_unit_test(pieces__who_needs_a_range_opens_it_when_its_mover_has_died),
         cmocka_unit_test(pieces__are_asked_for_their_sums_at_once),
         cmocka_unit_test(pieces__a_read_waits_for_a_map_that_one_replica_has),

@@ -1,4 +1,5 @@
 /* The replica alone: operations given to one device's row store. */
+#include "tests/lib/cases.h"
 #include "tests/lib/test.h"
 
 #include <stdio.h>
@@ -63,11 +64,10 @@ static const char *data_of(struct row_cluster *c, const char *name)
     return text;
 }
 
-static void rules(struct row_cluster *c, void *arg)
+static void rules(struct row_cluster *c)
 {
     struct ballot b = now(c, 0), p = later(b, 50), highest;
 
-    (void)arg;
     assert_int_equal(accept(c, "a", b, "one", 0, false), 0);
     assert_int_equal(accept(c, "a", b, "one", 0, false), 0);
     int64_t conflicts = counter_value("row_conflicting_digest");
@@ -91,12 +91,6 @@ static void rules(struct row_cluster *c, void *arg)
     assert_int_equal(accept(c, "a", (struct ballot) { HLC_MAX, 1 }, "damage", 0, false), -E_FENCED);
 }
 
-static void row_store__keeps_the_rules_over_restarts(void **state)
-{
-    (void)state;
-    row_cluster_run(1, 1, rules, NULL);
-}
-
 static uint64_t hash_of_shard(struct row_cluster *c)
 {
     struct shard_state state;
@@ -105,13 +99,12 @@ static uint64_t hash_of_shard(struct row_cluster *c)
     return state.record.hash;
 }
 
-static void two_damaged(struct row_cluster *c, void *arg)
+static void two_damaged(struct row_cluster *c)
 {
     struct kv_batch *batch = kv_batch_new();
     struct ballot    b = now(c, 0);
     struct row_key   key;
 
-    (void)arg;
     assert_int_equal(accept(c, "a", b, "one", 0, false), 0);
     assert_int_equal(accept(c, "b", b, "two", 0, false), 0);
     assert_int_equal(kv_batch_put(batch, row_key_make(&key, ROW_KEY_HEAD, shard, SLICE("a")), SLICE("rot")), 0);
@@ -125,17 +118,10 @@ static void two_damaged(struct row_cluster *c, void *arg)
     assert_int_equal(hash_of_shard(c), 0);
 }
 
-static void row_store__a_shard_with_a_damaged_row_is_not_empty(void **state)
-{
-    (void)state;
-    row_cluster_run(1, 1, two_damaged, NULL);
-}
-
-static void floors(struct row_cluster *c, void *arg)
+static void floors(struct row_cluster *c)
 {
     struct ballot b = now(c, 0), t = later(b, 10);
 
-    (void)arg;
     assert_int_equal(accept(c, "a", b, "one", 0, false), 0);
     assert_int_equal(accept(c, "a", t, "", ROW_FLAG_TOMBSTONE, false), 0);
     assert_int_equal(other(c, ROW_OP_DROP, "a", t, NULL), 0);   /* Without a floor: stays. */
@@ -152,12 +138,6 @@ static void floors(struct row_cluster *c, void *arg)
     assert_string_equal(data_of(c, "a"), "two");
 }
 
-static void row_store__a_floor_keeps_the_dead_away(void **state)
-{
-    (void)state;
-    row_cluster_run(1, 1, floors, NULL);
-}
-
 static bool is_stored(struct row_cluster *c, const char *name)
 {
     struct row_key key;
@@ -170,14 +150,13 @@ static bool is_stored(struct row_cluster *c, const char *name)
     return rc == 0;
 }
 
-static void bare_promises(struct row_cluster *c, void *arg)
+static void bare_promises(struct row_cluster *c)
 {
     struct ballot       value = now(c, -3 * ROW_PROMISE_KEEP_MS), old = later(value, ROW_PROMISE_KEEP_MS), young = now(c, 0);
     struct row_verified done;
     struct row_key      cursor;
     char                name[16];
 
-    (void)arg;
     assert_int_equal(accept(c, "live", value, "one", 0, false), 0);
     assert_int_equal(other(c, ROW_OP_PREPARE, "live", old, NULL), 0);
     assert_int_equal(other(c, ROW_OP_PREPARE, "young", young, NULL), 0);
@@ -200,17 +179,10 @@ static void bare_promises(struct row_cluster *c, void *arg)
     assert_int_equal(accept(c, "old0", young, "new", 0, false), 0);
 }
 
-static void row_store__the_scrub_removes_old_bare_promises_and_keeps_them(void **state)
-{
-    (void)state;
-    row_cluster_run(1, 1, bare_promises, NULL);
-}
-
-static void full(struct row_cluster *c, void *arg)
+static void full(struct row_cluster *c)
 {
     struct ballot b = now(c, 0);
 
-    (void)arg;
     assert_int_equal(accept(c, "a", b, "one", 0, false), 0);
     c->device[0]->full = true;
     assert_int_equal(accept(c, "b", b, "one", 0, false), -ENOSPC);
@@ -219,12 +191,6 @@ static void full(struct row_cluster *c, void *arg)
     assert_string_equal(data_of(c, "a"), "-");
     assert_string_equal(data_of(c, "b"), "one");
     c->device[0]->full = false;
-}
-
-static void row_store__a_full_device_reads_and_deletes(void **state)
-{
-    (void)state;
-    row_cluster_run(1, 1, full, NULL);
 }
 
 /* --- The queue has an end. --- */
@@ -246,12 +212,11 @@ static void flood_task(void *arg)
     f->done++;
 }
 
-static void flood(struct row_cluster *c, void *arg)
+static void flood(struct row_cluster *c)
 {
     enum { EXTRA = 300 };
     struct flood f = { .c = c };
 
-    (void)arg;
     for (int i = 0; i < ROW_QUEUE_MAX + EXTRA; i++)
         assert_int_equal(env_spawn(c->env, "flood", flood_task, &f), 0);
     while (f.done < ROW_QUEUE_MAX + EXTRA)
@@ -261,12 +226,6 @@ static void flood(struct row_cluster *c, void *arg)
     assert_true(counter_value("row_overload") >= f.refused);
     /* And afterwards it works again. */
     assert_int_equal(accept(c, "later", now(c, 0), "x", 0, false), 0);
-}
-
-static void row_store__refuses_early_when_the_queue_is_full(void **state)
-{
-    (void)state;
-    row_cluster_run(1, 1, flood, NULL);
 }
 
 /* --- Records. --- */
@@ -414,12 +373,12 @@ static void row_cache__keeps_what_is_written_as_it_is_told(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(row_store__keeps_the_rules_over_restarts),
-        cmocka_unit_test(row_store__a_shard_with_a_damaged_row_is_not_empty),
-        cmocka_unit_test(row_store__a_floor_keeps_the_dead_away),
-        cmocka_unit_test(row_store__the_scrub_removes_old_bare_promises_and_keeps_them),
-        cmocka_unit_test(row_store__a_full_device_reads_and_deletes),
-        cmocka_unit_test(row_store__refuses_early_when_the_queue_is_full),
+        NAMED_ROW_CASE(row_store__keeps_the_rules_over_restarts, rules, 1, 1),
+        NAMED_ROW_CASE(row_store__a_shard_with_a_damaged_row_is_not_empty, two_damaged, 1, 1),
+        NAMED_ROW_CASE(row_store__a_floor_keeps_the_dead_away, floors, 1, 1),
+        NAMED_ROW_CASE(row_store__the_scrub_removes_old_bare_promises_and_keeps_them, bare_promises, 1, 1),
+        NAMED_ROW_CASE(row_store__a_full_device_reads_and_deletes, full, 1, 1),
+        NAMED_ROW_CASE(row_store__refuses_early_when_the_queue_is_full, flood, 1, 1),
         cmocka_unit_test(row_record__at_another_key_is_damage),
         cmocka_unit_test(row_key__after_a_prefix),
         cmocka_unit_test(row_cache__stays_within_its_size_and_forgets_the_oldest),

@@ -1,4 +1,5 @@
 /* A range that is copied to another piece: what clients do meanwhile, what fails, and what it costs. */
+#include "tests/lib/cases.h"
 #include "tests/lib/test.h"
 
 #include <stdio.h>
@@ -255,21 +256,14 @@ static void change_and_purge(struct fixture *f)
     put(f->c, 3, "old");
 }
 
-static void purge_beside_a_split(struct row_cluster *c, void *arg)
+static void purge_beside_a_split(struct row_cluster *c)
 {
     struct fixture f;
 
-    (void)arg;
     set_up(&f, c, ROWS, false);
     assert_int_equal(move(&f, true, change_and_purge), 0);
     expect_changed_rows(c);
     tear_down(&f);
-}
-
-static void transfer__brings_back_no_row_whose_tombstone_is_due(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, purge_beside_a_split, NULL);
 }
 
 static void put_blob(struct row_cluster *c, const char *blob)
@@ -300,12 +294,11 @@ static bool count_garbage_of_source(void *arg, struct slice key, struct slice va
 }
 
 /* On the same drive, an entry of the target would replace the source's. */
-static void replace_beside_a_split(struct row_cluster *c, void *arg)
+static void replace_beside_a_split(struct row_cluster *c)
 {
     struct fixture f;
     int entries = 0;
 
-    (void)arg;
     set_up(&f, c, ROWS, false);
     put_blob(c, "the first blob..");
     assert_int_equal(move(&f, true, replace_blob), 0);
@@ -314,12 +307,6 @@ static void replace_beside_a_split(struct row_cluster *c, void *arg)
         kv_scan(c->device[0]->kv, SLICE("g"), SLICE("h"), false, count_garbage_of_source, &entries), 0);
     assert_int_equal(entries, 1);
     tear_down(&f);
-}
-
-static void transfer__leaves_replaced_blobs_to_the_source(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, replace_beside_a_split, NULL);
 }
 
 /* --- Failures. --- */
@@ -469,11 +456,10 @@ static void split__is_tried_less_often_while_it_fails_and_leaves_no_work(void **
 }
 
 /* On three drives, n pieces may have n times the limit each. */
-static void grow_the_limit(struct row_cluster *c, void *arg)
+static void grow_the_limit(struct row_cluster *c)
 {
     struct fixture f;
 
-    (void)arg;
     set_up(&f, c, 120, false);
     f.limits = (struct gc_piece_limits){.rows = 10, .grows = true};
     settle(&f);
@@ -483,12 +469,6 @@ static void grow_the_limit(struct row_cluster *c, void *arg)
     assert_true(count_pieces(c) >= 10);
     expect_count(c, 120);
     tear_down(&f);
-}
-
-static void split__waits_for_more_rows_when_pieces_share_their_drives(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, grow_the_limit, NULL);
 }
 
 /* --- Listings. --- */
@@ -514,14 +494,13 @@ static int intercept_range(void *ctx, const struct rpc_request *request, struct 
     return ranges.real.handler(ctx, request, reply, err);
 }
 
-static void list_beside_a_merge(struct row_cluster *c, void *arg)
+static void list_beside_a_merge(struct row_cluster *c)
 {
     struct row_page page;
     struct fixture f;
     struct arena arena;
     char name[16];
 
-    (void)arg;
     set_up(&f, c, ROWS, false);
     assert_int_equal(move(&f, true, NULL), 0);
     run_jobs(&f, 2);
@@ -541,24 +520,18 @@ static void list_beside_a_merge(struct row_cluster *c, void *arg)
     tear_down(&f);
 }
 
-static void page__goes_on_where_it_was_when_the_map_changes(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, list_beside_a_merge, NULL);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(transfer__takes_what_is_written_meanwhile_and_counts_it_once),
-        cmocka_unit_test(transfer__brings_back_no_row_whose_tombstone_is_due),
-        cmocka_unit_test(transfer__leaves_replaced_blobs_to_the_source),
+        NAMED_ROW_CASE(transfer__brings_back_no_row_whose_tombstone_is_due, purge_beside_a_split, 3, 3),
+        NAMED_ROW_CASE(transfer__leaves_replaced_blobs_to_the_source, replace_beside_a_split, 3, 3),
         cmocka_unit_test(split__is_tried_less_often_while_it_fails_and_leaves_no_work),
         cmocka_unit_test(transfer__needs_only_a_quorum),
         cmocka_unit_test(transfer__leaves_the_rows_where_they_are_without_a_quorum),
         cmocka_unit_test(split__moves_half_of_the_rows_once_or_one_if_names_ascend),
-        cmocka_unit_test(split__waits_for_more_rows_when_pieces_share_their_drives),
-        cmocka_unit_test(page__goes_on_where_it_was_when_the_map_changes),
+        NAMED_ROW_CASE(split__waits_for_more_rows_when_pieces_share_their_drives, grow_the_limit, 3, 3),
+        NAMED_ROW_CASE(page__goes_on_where_it_was_when_the_map_changes, list_beside_a_merge, 3, 3),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
