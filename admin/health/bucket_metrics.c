@@ -2,8 +2,10 @@
  *
  * It is apart from /metrics because it reads rows, and is the same on every proxy. The port takes no login, so requests
  * share one report, and the proxy rests between reports in proportion to their cost. */
+#include "admin/health/drive_reports.h"
 #include "admin/projects/buckets.h"
 
+#include "base/json.h"
 #include "base/schedule/flow.h"
 #include "base/http/forwarded.h"
 #include "base/log.h"
@@ -84,18 +86,6 @@ static void add_head(struct text *text, const char *name, const char *help)
         text_add(text, slice_str(parts[i]));
 }
 
-static void add_label(struct text *text, const char *start, const json_t *value)
-{
-    text_add(text, slice_str(start));
-    text_lit(text, "=\"");
-    for (const char *c = json_string_value(value); *c; c++) {
-        if (*c == '\n' || *c == '"' || *c == '\\')
-            text_lit(text, "\\");
-        text_add(text, slice_of(*c == '\n' ? "n" : c, 1));
-    }
-    text_lit(text, "\"");
-}
-
 static void add_series(struct text *text, const struct series *series, const json_t *buckets)
 {
     add_head(text, series->name, series->help);
@@ -105,8 +95,8 @@ static void add_series(struct text *text, const struct series *series, const jso
             continue;
         text_lit(text, "ringstack_");
         text_add(text, slice_str(series->name));
-        add_label(text, "{project", json_object_get(bucket, "project_id"));
-        add_label(text, ",bucket", json_object_get(bucket, "name"));
+        metric_add_label(text, "{project", json_text_of(bucket, "project_id"));
+        metric_add_label(text, ",bucket", json_text_of(bucket, "name"));
         text_lit(text, "} ");
         text_number(text, (uint64_t)json_integer_value(value));
         text_lit(text, "\n");

@@ -166,14 +166,14 @@ static const char *const metrics[METRICS][2] = {
     [DISK_REALLOCATED] = {"ringstack_device_smart_reallocated", "Reallocated sectors of the disk."},
 };
 
-static void add_label(struct text *text, const char *name, const char *value)
+void metric_add_label(struct text *text, const char *name, const char *value)
 {
     text_add(text, slice_str(name));
     text_lit(text, "=\"");
     for (; *value; value++) {
-        if (*value == '"' || *value == '\\')
+        if (*value == '\n' || *value == '"' || *value == '\\')
             text_lit(text, "\\");
-        text_add(text, slice_of(value, 1));
+        text_add(text, slice_of(*value == '\n' ? "n" : value, 1));
     }
     text_lit(text, "\"");
 }
@@ -187,9 +187,9 @@ static void add_sample(struct text *text, enum metric metric, const struct cloud
              drive->node, drive->zone);
     text_add(text, slice_str(part));
     if (disk) {
-        add_label(text, ",disk", disk->is.device);
-        add_label(text, ",model", disk->is.model);
-        add_label(text, ",serial", disk->is.serial);
+        metric_add_label(text, ",disk", disk->is.device);
+        metric_add_label(text, ",model", disk->is.model);
+        metric_add_label(text, ",serial", disk->is.serial);
     }
     snprintf(part, sizeof part, "} %" PRIu64 "\n", value);
     text_add(text, slice_str(part));

@@ -27,5 +27,7 @@ const char *drive_name(struct cloud *cloud, const struct cloud_device *drive,
 /* Adds the machine, the disks and the errors to a drive's entry of `cluster status`. */
 void drive_reports_describe(struct cloud *cloud, const struct cloud_device *drive, json_t *entry);
 void drive_reports_metrics(struct cloud *cloud, struct text *text);
+/* Adds name="value", escaped for Prometheus. 'name' begins with the comma or brace before it. */
+void metric_add_label(struct text *text, const char *name, const char *value);
 
 #endif

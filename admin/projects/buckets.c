@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
+#include "base/json.h"
 #include "base/schedule/flow.h"
 #include "base/log.h"
 #include "admin/services.h"
@@ -20,11 +21,6 @@ enum { PAGE = 500, STEP_MS = 20000, STALE_TRIES = 3, BUCKETS_AT_ONCE = 8, PAGE_A
 typedef WAITS int (*bucket_fn)(void *arg, const json_t *project, const struct container_item *item);
 typedef WAITS int (*upload_fn)(void *arg, struct container *container, const struct upload_item *item);
 
-static const char *text_in(const json_t *object, const char *name)
-{
-    return json_string_value(json_object_get(object, name));
-}
-
 static void add_project(void *projects, const struct identity_project *p)
 {
     json_array_append_new(projects, json_pack("{s:s, s:s, s:s}", "project_id", p->id, "project", p->name,
@@ -33,7 +29,7 @@ static void add_project(void *projects, const struct identity_project *p)
 
 static struct slice account_of(const json_t *project, char name[ACCOUNT_NAME_MAX])
 {
-    snprintf(name, ACCOUNT_NAME_MAX, "AUTH_%s", text_in(project, "project_id"));
+    snprintf(name, ACCOUNT_NAME_MAX, "AUTH_%s", json_text_of(project, "project_id"));
     return slice_str(name);
 }
 
@@ -146,8 +142,8 @@ static int larger_first(const void *a, const void *b)
 
     if (more)
         return more > 0 ? 1 : -1;
-    int order = strcmp(text_in(x, "project_id"), text_in(y, "project_id"));
-    return order ? order : strcmp(text_in(x, "name"), text_in(y, "name"));
+    int order = strcmp(json_text_of(x, "project_id"), json_text_of(y, "project_id"));
+    return order ? order : strcmp(json_text_of(x, "name"), json_text_of(y, "name"));
 }
 
 static void keep_largest(struct report *report, size_t count)
@@ -205,7 +201,7 @@ WAITS static int add_details(struct cloud *cloud, json_t *bucket)
     struct container *container;
     char account[ACCOUNT_NAME_MAX];
     int rc = container_open(cloud->services->objects, account_of(bucket, account),
-                            slice_str(text_in(bucket, "name")), true, cloud_deadline(cloud, STEP_MS),
+                            slice_str(json_text_of(bucket, "name")), true, cloud_deadline(cloud, STEP_MS),
                             &container, NULL);
 
     if (rc)
@@ -311,7 +307,7 @@ WAITS static int expire_uploads(void *arg)
         const json_t *project = json_array_get(projects, i);
         int rc = each_bucket_of(cloud, project, expire_in_bucket, cloud, NULL);
         if (rc && rc != -ECANCELED)
-            log_warn("uploads.not_expired", "project=%s code=%s", text_in(project, "project_id"),
+            log_warn("uploads.not_expired", "project=%s code=%s", json_text_of(project, "project_id"),
                      error_name(rc));
     }
     json_decref(projects);

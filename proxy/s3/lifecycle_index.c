@@ -104,7 +104,6 @@ static bool entry_of(const struct row_entry *row, struct arena *arena, struct li
     ret->account = slice_of(row->name.data, (size_t)(slash - row->name.data));
     ret->bucket = slice_from(row->name, ret->account.size + 1);
     ret->noted_us = meta->modified_us;
-    ret->done_us = field_number(meta, "done", NULL);
     object_etag(meta, ret->etag, &etag);
     return true;
 }

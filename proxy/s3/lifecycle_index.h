@@ -25,7 +25,6 @@ struct lifecycle_entry {
     struct slice account, bucket;  /* Inside 'name'. */
     uint64_t     noted_us;         /* When it was last added. */
     char         etag[33];         /* Of that addition. */
-    uint64_t     done_us;          /* When it was last done with; 0: never. */
 };
 /* Entries after 'after' in the order of their names, at most 'limit'. */
 WAITS int lifecycle_index_list(struct object_service *service, struct slice after, uint32_t limit, int64_t deadline,
