@@ -62,7 +62,7 @@ int join_token_parse(const char *text, struct join_token *ret, struct error *err
 WAITS static int answer_ca(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     char *cert;
-    int   rc = certificates_read(cloud->plan, "ca.pem", &cert, err);
+    int   rc = certificates_read(cloud->plan->data, "ca.pem", &cert, err);
 
     (void)request;
     if (rc)
@@ -244,7 +244,7 @@ WAITS static int admit(struct cloud *cloud, const json_t *request, uint32_t dead
     if (rc == 0)
         rc = certificates_sign(plan, &member.node, certificates_validity(cloud), j.csr, &cert, err);
     if (rc == 0 && (member.node.roles & NODE_CONTROL))   /* So that others can join when this machine is lost. It could read all secrets anyway. */
-        rc = certificates_read(cloud->plan, "ca-key.pem", &key, err);
+        rc = certificates_read(cloud->plan->data, "ca-key.pem", &key, err);
     if (rc == 0) {
         bool own_files = plan->etcd.ca_file && strcmp(plan->etcd.ca_file, plan->rpc_ca) != 0;
         uint32_t control_node = plan->etcd.members ? plan->node_id : plan->control_node;   /* With etcd the first node may be gone. */
@@ -312,7 +312,7 @@ WAITS static int answer_authority(struct cloud *cloud, const json_t *request, js
     if (rc == 0 && !cloud->plan->etcd_own)
         rc = error_set(err, -E_CONFLICT, "this cluster can have only one control node");
     if (rc == 0)
-        rc = certificates_read(cloud->plan, "ca-key.pem", &key, err);
+        rc = certificates_read(cloud->plan->data, "ca-key.pem", &key, err);
     if (rc == 0)
         *ret_answer = json_pack("{s:s}", "ca_key", key);
     free(key);
@@ -338,7 +338,7 @@ int cluster_token(struct cloud *cloud, const json_t *request, json_t **ret_answe
         return error_set(err, -E_LIMIT, "a token's lifetime must be 1 to %d seconds", TOKEN_TTL_MAX_S);
     int rc = granted ? member_roles(granted, &bits, err) : 0;
     if (rc == 0)
-        rc = certificates_read(cloud->plan, "ca.pem", &cert, err);
+        rc = certificates_read(cloud->plan->data, "ca.pem", &cert, err);
     if (rc)
         return rc;
     rc = ca_fingerprint(cert, token.fingerprint, err);

@@ -21,7 +21,7 @@ struct cloud_plan;
 /* --- certificates_issue.c --- */
 
 /* A file of DATA/tls as a text, to free(). */
-int certificates_read(const struct cloud_plan *plan, const char *name, char **ret, struct error *err);
+int certificates_read(const char *data_dir, const char *name, char **ret, struct error *err);
 bool certificates_can_issue(const struct cloud_plan *plan);
 struct validity {
     int64_t issued_s, expires_s;

@@ -19,13 +19,13 @@ enum {
     ETCD_SERIALS_MAX = 8
 }; /* Of a node. Older certificates have expired, unless its roles changed often. */
 
-int certificates_read(const struct cloud_plan *plan, const char *name, char **ret, struct error *err)
+int certificates_read(const char *data_dir, const char *name, char **ret, struct error *err)
 {
     char path[ENV_PATH_MAX + 32];
     uint8_t *data;
     size_t size;
 
-    snprintf(path, sizeof path, "%s/tls/%s", plan->data, name);
+    snprintf(path, sizeof path, "%s/tls/%s", data_dir, name);
     int rc = ring_file_read(path, &data, &size, err);
     if (rc)
         return rc;
@@ -46,10 +46,10 @@ static int sign(const struct cloud_plan *plan, const char *request, struct ca_su
                 char **ret_cert, struct error *err)
 {
     char *key = NULL, *ca = NULL;
-    int rc = certificates_read(plan, "ca-key.pem", &key, err);
+    int rc = certificates_read(plan->data, "ca-key.pem", &key, err);
 
     if (rc == 0)
-        rc = certificates_read(plan, "ca.pem", &ca, err);
+        rc = certificates_read(plan->data, "ca.pem", &ca, err);
     if (rc == 0)
         rc = ca_sign(key, ca, request, subject, ret_cert, err);
     free(key);

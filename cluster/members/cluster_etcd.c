@@ -20,6 +20,7 @@
 #include "base/daemon.h"
 #include "base/log.h"
 #include "base/record.h"
+#include "cluster/members/certificates.h"
 #include "cluster/members/gateway.h"
 #include "cluster/cluster_ca.h"
 #include "cluster/members/cluster_members.h"
@@ -65,29 +66,14 @@ static void list_node(struct listing *l, const Rs__ClusterNode *record)
         list_serial(l, record->etcd_serials[i]);
 }
 
-static int read_pem(const char *data, const char *name, char **ret, struct error *err)
-{
-    char     path[ENV_PATH_MAX + 32];
-    uint8_t *bytes;
-    size_t   size;
-
-    snprintf(path, sizeof path, "%s/tls/%s", data, name);
-    int rc = ring_file_read(path, &bytes, &size, err);
-    if (rc)
-        return rc;
-    *ret = strndup((const char *)bytes, size);
-    free(bytes);
-    return *ret ? 0 : error_set(err, -ENOMEM, "no memory");
-}
-
 /* etcd reads it at each handshake, and wants one. It looks at the numbers alone, so the node signs it itself. */
 static int write_list(const char *data, char (*refused)[TLS_SERIAL_MAX], uint32_t count, struct error *err)
 {
     char  path[ENV_PATH_MAX + 32], *key = NULL, *cert = NULL, *list = NULL;
-    int   rc = read_pem(data, "node-key.pem", &key, err);
+    int   rc = certificates_read(data, "node-key.pem", &key, err);
 
     if (rc == 0)
-        rc = read_pem(data, "node.pem", &cert, err);
+        rc = certificates_read(data, "node.pem", &cert, err);
     if (rc == 0)
         rc = ca_list(key, cert, refused, count, &list, err);
     snprintf(path, sizeof path, "%s/etcd/refused.pem", data);

@@ -119,7 +119,7 @@ static const char *carry_line(struct cloud *cloud, const char *variable)
     uint8_t       print[CA_FINGERPRINT_BYTES];
     struct error  err;
 
-    if (certificates_read(cloud->plan, "ca.pem", &pem, &err) == 0 && ca_fingerprint(pem, print, &err) == 0) {
+    if (certificates_read(cloud->plan->data, "ca.pem", &pem, &err) == 0 && ca_fingerprint(pem, print, &err) == 0) {
         const char *body = pem + strcspn(pem, "\n") + 1;   /* Its first line has the random serial number. */
         const char *has = arena_printf(a, "grep -qsF '%.*s' \"$%s\"", (int)strcspn(body, "\n"), body, variable);
 

@@ -40,7 +40,7 @@ WAITS static void send_authority(const struct cloud *cloud, struct http_request 
     if (!needed) {
         http_reply_begin(rq, host ? 204 : 404);
         http_reply_empty(rq);
-    } else if (certificates_read(cloud->plan, "ca.pem", &pem, &err) == 0) {
+    } else if (certificates_read(cloud->plan->data, "ca.pem", &pem, &err) == 0) {
         http_reply_begin(rq, 200);
         http_reply_header(rq, "Cache-Control", SLICE("no-cache"));
         http_reply_body(rq, "application/x-pem-file", slice_str(pem));

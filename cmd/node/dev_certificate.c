@@ -64,8 +64,8 @@ static int load_authority(const struct cloud *cloud, char **ret_key, char **ret_
     const struct cloud_plan *plan = cloud->plan;
 
     if (access(cloud->certificates->public_ca, F_OK) == 0) {
-        int rc = certificates_read(plan, "ca-key.pem", ret_key, err);
-        return rc ? rc : certificates_read(plan, "ca.pem", ret_cert, err);
+        int rc = certificates_read(plan->data, "ca-key.pem", ret_key, err);
+        return rc ? rc : certificates_read(plan->data, "ca.pem", ret_cert, err);
     }
     int rc = ca_make("ringstack dev", cloud_wall_s(cloud), ret_key, ret_cert, err);
     if (rc == 0)
