@@ -187,7 +187,7 @@ WAITS static void visit_shards(const struct page *page)
             continue;
         bool turn = has_turn(page, shard), differs = shard->differs;
         if (((!differs || !page->has_logs) && wants_trim(page, shard, turn)) || differs)
-            gc_repair_shard(page->gc, page->d, shard->id, shard->replicas, turn && !differs);
+            gc_repair_shard(page->gc, page->d, shard->id, shard->replicas, turn);
     }
 }
 

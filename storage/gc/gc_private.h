@@ -231,8 +231,8 @@ WAITS void gc_repair(struct gc *gc, struct gc_device *d);
 WAITS bool gc_orphans(struct gc *gc, struct gc_device *d);
 WAITS void gc_strays(struct gc *gc, struct gc_device *d);
 WAITS void gc_pieces(struct gc *gc, struct gc_device *d);
-/* 'tidies': the replicas seemed level, and this one has a log that the first may not know of. */
-WAITS void gc_repair_shard(struct gc *gc, struct gc_device *d, const uint8_t *id, uint32_t replicas, bool tidies);
+/* In the shard's 'turn', level replicas have their logs looked at too, also those that the first may not know of. */
+WAITS void gc_repair_shard(struct gc *gc, struct gc_device *d, const uint8_t *id, uint32_t replicas, bool turn);
 /* Bits: the replicas whose differences are left to the mover. */
 uint32_t gc_find_limited(const struct gc *gc, const struct row_target *target);
 /* Whether the value has the blob among its extents. */

@@ -240,8 +240,18 @@ WAITS static int run_visit(struct visit *v)
     return rc ? rc : v->sync.failure;
 }
 
+/* Without a cursor, the logs that wait for an absent replica are read from their beginning. Writes on their way are no reason for that. */
+WAITS static bool is_worth_rereading(const struct visit *v)
+{
+    struct sums sums;
+
+    if (row_sync_is_complete(&v->sync))
+        return true;
+    return difference_of(&v->sums) && await_steady_sums(v->gc, &v->sync.target, &sums);
+}
+
 /* Returns why the replicas still differ although all of them answer. */
-WAITS static int repair_shard(struct gc *gc, struct gc_device *d, const struct shard *shard, const struct row_division *division, bool tidies)
+WAITS static int repair_shard(struct gc *gc, struct gc_device *d, const struct shard *shard, const struct row_division *division, bool turn)
 {
     struct visit      v = { .gc = gc };
     struct gc_lag     unkept = { .until = 0 };
@@ -253,10 +263,10 @@ WAITS static int repair_shard(struct gc *gc, struct gc_device *d, const struct s
     target.placed = division != NULL;   /* This replica may not have heard yet that there are pieces. */
     fetch_sums(gc, &target, &v.sums);
     row_sync_init(&v.sync, &target, v.sums.got, v.sums.got & ~v.sums.limited);
-    if (__builtin_popcount(v.sync.present) < 2 && !row_sync_is_complete(&v.sync))
+    if (v.sync.present == 0)   /* A lone replica has nothing to compare, but a log to bound. */
         return 0;
     /* The first that knows the shard does it. */
-    for (uint8_t i = 0; i < slot && !(tidies && difference_of(&v.sums) == 0); i++)
+    for (uint8_t i = 0; i < slot && !(turn && difference_of(&v.sums) == 0); i++)
         if (v.sums.hash[i])
             return 0;
     v.sync.map = division ? division->map : NULL;
@@ -265,6 +275,8 @@ WAITS static int repair_shard(struct gc *gc, struct gc_device *d, const struct s
     v.sync.lift_before_ms = mutant(MUTANT_REPAIR_TIMID) ? 0 : UINT64_MAX;
     v.sync.trims = true;
     v.lag = find_lag(gc, d, shard->id, v.sums.lives);
+    if (!v.lag && !turn && !is_worth_rereading(&v))
+        return 0;
     if (v.lag)
         v.patience = v.sums.rows / ROWS_A_PASS < PATIENCE_PASSES_MAX ? (uint32_t)(v.sums.rows / ROWS_A_PASS) : PATIENCE_PASSES_MAX;
     else
@@ -274,27 +286,27 @@ WAITS static int repair_shard(struct gc *gc, struct gc_device *d, const struct s
     return __builtin_popcount(v.sync.present | (v.sums.limited & v.sums.got)) == target.members.count ? rc : 0;
 }
 
-WAITS static int sync_shard(struct gc *gc, struct gc_device *d, const uint8_t *id, uint32_t replicas, bool tidies)
+WAITS static int sync_shard(struct gc *gc, struct gc_device *d, const uint8_t *id, uint32_t replicas, bool turn)
 {
     struct row_division *division;
     struct shard         shard;
 
     if (gc_place(gc, d, id, replicas, true, &shard, &division))
         return 0;
-    int rc = repair_shard(gc, d, &shard, division, tidies);
+    int rc = repair_shard(gc, d, &shard, division, turn);
     row_division_unref(division);
     return rc;
 }
 
 /* Health hears of one failing shard of a drive at a time, since it can watch only so many jobs. */
-WAITS void gc_repair_shard(struct gc *gc, struct gc_device *d, const uint8_t *id, uint32_t replicas, bool tidies)
+WAITS void gc_repair_shard(struct gc *gc, struct gc_device *d, const uint8_t *id, uint32_t replicas, bool turn)
 {
     uint32_t retry_s = 2 * (gc->o.repair_ms / 1000) + PROGRESS_STALLED_S;
     char     text[UUID_TEXT_MAX];
 
     uuid_text(id, text);
     progress_begin(gc->env, "row-sync", "index %s on drive %u", text, d->device->id);
-    int  rc = sync_shard(gc, d, id, replicas, tidies);
+    int  rc = sync_shard(gc, d, id, replicas, turn);
     bool reported = env_now(gc->env) >= d->failing_until || memcmp(d->failing, id, SHARD_ID_BYTES) == 0;
     if (reported) {
         memcpy(d->failing, id, SHARD_ID_BYTES);

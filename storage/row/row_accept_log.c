@@ -18,6 +18,7 @@ enum {
     ENTRY_HEAD_BYTES = 8 + 4 + 2,
     PART_BYTES = 1000, /* With its checksum it stays out of RocksDB's blob files. */
     CHECKSUM_BYTES = 8,
+    LOGGED_BYTES = 1 + 8,
     TRIM_BYTES = 3 * 8 + 1,
     BATCH_KEYS = 1024 /* Put or deleted in one write to the index. */
 };
@@ -163,14 +164,25 @@ static bool mark_gap(void *arg, struct slice key, struct slice value)
     return m->error == 0;
 }
 
-/* 0: it is there. */
-WAITS static int find_key(struct kv *kv, struct slice key)
+/* Each batch notes its LSN as logged. Release 0.5 does not, also on a node that has gone back to it. */
+static int put_logged(struct kv_batch *batch, uint64_t lsn)
+{
+    uint8_t value[LOGGED_BYTES] = {FORMAT};
+
+    put_u64le(value + 1, lsn);
+    return kv_batch_put(batch, slice_of(&log_kind, 1), slice_of(value, sizeof value));
+}
+
+/* -ENOENT: the index has accepts that were not logged. */
+WAITS static int check_logged(const struct row_store *store)
 {
     struct arena arena;
     struct slice value;
 
     arena_init(&arena, ARENA_BLOCK_BYTES);
-    int rc = kv_get(kv, key, &arena, &value);
+    int rc = kv_get(store->device->kv, slice_of(&log_kind, 1), &arena, &value);
+    if (rc == 0 && (value.size != LOGGED_BYTES || get_u64le(value.data + 1) != store->applied))
+        rc = -ENOENT;
     arena_done(&arena);
     return rc;
 }
@@ -179,7 +191,7 @@ int accept_log_open(struct row_store *store)
 {
     struct marking m = {.batch = store->kv_batch, .next = {.bytes = {ROW_KEY_SHARD}, .size = 1}};
     const uint8_t end = ROW_KEY_SHARD + 1;
-    int rc = find_key(store->device->kv, slice_of(&log_kind, 1));
+    int rc = check_logged(store);
 
     if (rc != -ENOENT)
         return rc;
@@ -191,7 +203,7 @@ int accept_log_open(struct row_store *store)
                      &m);
         rc = rc ? rc : m.error;
         if (rc == 0 && m.next.size == 0)
-            rc = kv_batch_put(m.batch, slice_of(&log_kind, 1), slice_of(&format, 1));
+            rc = put_logged(m.batch, store->applied);
         if (rc == 0)
             rc = kv_write(store->device->kv, m.batch);
     } while (rc == 0 && m.next.size);
@@ -267,7 +279,7 @@ int accept_log_write(struct row_batch *batch, uint64_t lsn)
 {
     static const struct accept_log_trim all = {0, ACCEPT_LOG_END, UINT64_MAX, ACCEPT_LOG_GAP_CLOSES};
     size_t count = 0;
-    int rc = 0;
+    int rc = put_logged(batch->store->kv_batch, lsn);
 
     for (const struct batch_shard *shard = batch->shards; shard && rc == 0; shard = shard->next)
         if (shard->gone)
@@ -338,6 +350,18 @@ static void sum_entries(struct accept_log_page *page)
     page->lossy = page->lossy || end < page->entries.size;
     page->entries.size = end;
     counter_add(accept_log_entries_read, page->count);
+}
+
+/* 0: it is there. */
+WAITS static int find_key(struct kv *kv, struct slice key)
+{
+    struct arena arena;
+    struct slice value;
+
+    arena_init(&arena, ARENA_BLOCK_BYTES);
+    int rc = kv_get(kv, key, &arena, &value);
+    arena_done(&arena);
+    return rc;
 }
 
 int accept_log_read(struct row_store *store, const uint8_t *shard, uint64_t from, uint64_t to, size_t bytes,

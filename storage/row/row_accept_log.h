@@ -36,7 +36,7 @@ bool accept_log_take_entry(struct bytes_reader *reader, struct accept_log_entry 
 
 /* --- For the store. --- */
 
-/* Before the journal is replayed. The first time, it marks a gap in every shard that the drive has. */
+/* Before the journal is replayed. If an earlier release wrote the index last, every shard gets a gap. */
 WAITS int accept_log_open(struct row_store *store);
 /* Adds the batch's accepts to the store's index batch. Deletes the logs of shards that are forgotten. */
 WAITS int accept_log_write(struct row_batch *batch, uint64_t lsn);

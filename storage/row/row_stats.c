@@ -97,20 +97,19 @@ static int64_t halfway_to(struct env *env, int64_t time)
     return now + (time - now) / 2;
 }
 
-/* Among the replicas in 'got', so that none of the requests waits for a silent one. 'map' is NULL if the shard is whole.
+/* Among the replicas that have answered, so that none of the requests waits for a silent one. 'map' is NULL if the shard is whole.
  * Returns whether it was getting on when the time ran out. What fails shows in the next look. */
-WAITS static bool repair_rows(const struct row_target *target, uint32_t got, const Rs__ShardPieces *map, int64_t until)
+WAITS static bool repair_rows(const struct row_target *target, const struct look *look, const Rs__ShardPieces *map, int64_t until)
 {
     struct row_sync sync;
-    uint64_t        kept;
     bool            has_logs = row_sync_has_logs(target->client);
 
-    row_sync_init(&sync, target, got, got);
+    row_sync_init(&sync, target, look->got, look->got);
     sync.map = map;
     sync.recent_ms = ROW_STATS_QUIET_MS;
     sync.purge_age_ms = ROW_STATS_TOMBSTONE_MS;
     sync.until = until;
-    if (!has_logs || (row_sync_logs(&sync, &(struct row_sync_cursor) { 0 }, &kept) == 0 && sync.gap))
+    if (!has_logs || (row_sync_logs_backwards(&sync, look->stats.newest) == 0 && sync.gap))
         row_sync_walk(&sync);
     return sync.repaired && env_now(target->client->env) >= until;
 }
@@ -151,7 +150,7 @@ WAITS static int stats_place(struct row_target *target, const Rs__ShardPieces *m
     struct row_held_place *held = hold_place(target->client, target->shard->id);
     if (!held)
         return 0;
-    bool gets_on = repair_rows(target, look->got, map, look->repair_until);
+    bool gets_on = repair_rows(target, look, map, look->repair_until);
     rc = stats_look(target, halfway_to(env, deadline), look);
     held->until = look->agreed || gets_on ? 0 : env_now(env) + ROW_STATS_PAUSE_MS * NS_PER_MS;
     return rc == -E_UNAVAILABLE ? 0 : rc;

@@ -49,6 +49,8 @@ struct row_sync_cursor {
 };
 /* Goes on behind rows that fail. '*ret_kept' is the number of entries that stay in the longest log. */
 WAITS int row_sync_logs(struct row_sync *sync, struct row_sync_cursor *io_cursor, uint64_t *ret_kept);
+/* For a caller that has little time and no cursor. Goes back from the last write, until the replicas are level. */
+WAITS int row_sync_logs_backwards(struct row_sync *sync, struct ballot newest);
 /* Replaces the logs by a gap, except for their recent entries. */
 WAITS int row_sync_abandon_logs(struct row_sync *sync);
 /* After a walk that left nothing. */

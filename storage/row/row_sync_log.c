@@ -10,6 +10,8 @@
 
 /* Copying adds entries to a page. It is listed once more, so that the trim may take these too. */
 enum { LISTINGS_MAX = 2 };
+/* Going backwards, each span of slots is so many times as long as the one before. */
+enum { SPAN_GROWTH = 8 };
 
 struct page {
     struct row_sync *sync;
@@ -238,6 +240,37 @@ int row_sync_logs(struct row_sync *sync, struct row_sync_cursor *io_cursor, uint
     /* A ballot that is ahead of the clock says nothing about its age. */
     from = (row_sync_now_ms(sync) + HLC_AHEAD_MAX_MS) / ACCEPT_LOG_SLOT_MS;
     return compare_slots(sync, &from, ACCEPT_LOG_END, NULL, ret_kept);
+}
+
+/* Every page tells, so this asks for an empty one. */
+WAITS static bool are_level(struct row_sync *sync)
+{
+    struct page page;
+
+    open_page(&page, sync, ACCEPT_LOG_END - 1, ACCEPT_LOG_END);
+    bool level = fetch_page(&page, RS__ACCEPT_LOG_REQUEST__ACTION__DIGEST) == 0 && page.level;
+    rpc_fan_close(&page.fan);
+    return level;
+}
+
+int row_sync_logs_backwards(struct row_sync *sync, struct ballot newest)
+{
+    uint64_t to = find_recent_slot(sync), last = hlc_ms(newest.time) / ACCEPT_LOG_SLOT_MS, kept = 0;
+
+    last = last < to ? last : to;
+    for (uint64_t span = SPAN_GROWTH; to > 0; span *= SPAN_GROWTH) {
+        uint64_t first = last > span ? last - span : 0, from = first, repaired = sync->repaired;
+        int rc = compare_slots(sync, &from, to, NULL, &kept);
+
+        if (rc)
+            return rc;
+        if (sync->repaired > repaired && are_level(sync)) {
+            sync->gap = false;
+            return 0;
+        }
+        to = first;
+    }
+    return 0;
 }
 
 /* --- Gaps. --- */

@@ -1,5 +1,6 @@
 /* Row repair reads in proportion to what differs, and walks a shard only for what the accept logs do not tell. */
 #include "base/task_each.h"
+#include "storage/row/row_stats.h"
 #include "tests/lib/cases.h"
 #include "tests/lib/compare.h"
 #include "tests/storage/gc/gc_fixture.h"
@@ -173,6 +174,78 @@ static void repair__goes_on_between_the_others_while_a_replica_is_away(struct ro
     assert_true(is_level(c));
 }
 
+/* No drive has room for another cursor, and only the pass with this number is the shard's turn. */
+static struct cost run_crowded_pass(struct fixture *f, uint8_t pass)
+{
+    for (uint32_t i = 0; i < f->gc->count; i++) {
+        struct gc_device *d = &f->gc->worker[i]->device;
+
+        for (uint32_t at = 0; at < GC_LAGGING_SHARDS; at++)
+            d->lag[at] = (struct gc_lag){.until = INT64_MAX};
+        d->repair.pass = pass;
+    }
+    return run_passes(f, 1);
+}
+
+static void repair__without_a_cursor_reads_level_logs_only_in_their_turn(struct row_cluster *c,
+                                                                         struct fixture *f)
+{
+    enum { OLD = 2000 };
+    uint8_t turn = c->shard.id[SHARD_ID_BYTES - 1];
+
+    later(f, 1);
+    row_cluster_down(row_cluster_holder(c, AWAY));
+    for (int i = 0; i < 10; i++) {
+        write_rows(c, OLD / 10, 1, "missed");
+        task_sleep(ACCEPT_LOG_SLOT_MS * NS_PER_MS);
+    }
+    assert_compare(run_crowded_pass(f, turn + 1).entries, <, OLD);
+
+    /* A difference does not wait for the turn. */
+    row_cluster_up(row_cluster_holder(c, AWAY));
+    row_cluster_down(row_cluster_holder(c, 1));
+    assert_int_equal(run_crowded_pass(f, turn + 1).walks, 0);
+    assert_int_equal(keys(row_cluster_holder(c, AWAY), ROW_KEY_HEAD), OLD / 10);
+    assert_compare(run_crowded_pass(f, turn).entries, >=, OLD);
+}
+
+/* Leaves the first two replicas up. The second lacks the row. */
+static void differ_in(struct row_cluster *c, const char *name)
+{
+    row_cluster_up(row_cluster_holder(c, AWAY));
+    row_cluster_down(row_cluster_holder(c, 1));
+    assert_int_equal(put(c, name, "missed", NULL, 0, 0), 0);
+    row_cluster_quiet(c);
+    row_cluster_up(row_cluster_holder(c, 1));
+    row_cluster_down(row_cluster_holder(c, AWAY));
+}
+
+/* Returns the number of log entries that it took. */
+static int64_t expect_agreed_count(struct row_cluster *c, uint64_t count)
+{
+    int64_t before = cost_so_far().entries, deadline = row_cluster_soon(c);
+    struct shard_stats stats;
+    bool agreed;
+
+    task_sleep((ROW_STATS_QUIET_MS + 2 * ACCEPT_LOG_SLOT_MS) * NS_PER_MS);
+    assert_int_equal(shard_stats_agreed(c->client, &c->shard, deadline, deadline, &stats, &agreed, NULL), 0);
+    assert_true(agreed);
+    assert_int_equal(stats.count, count);
+    return cost_so_far().entries - before;
+}
+
+static void sums__look_for_a_difference_from_the_newest_write_backwards(struct row_cluster *c)
+{
+    enum { OLD = 500 };
+
+    differ_in(c, "old");
+    task_sleep(ROW_STATS_QUIET_MS * NS_PER_MS);
+    write_rows(c, OLD, 1, "first");
+    expect_agreed_count(c, OLD + 1);
+    differ_in(c, "new");
+    assert_compare(expect_agreed_count(c, OLD + 2), <, 10);
+}
+
 static void repair__compares_unchanged_shards_with_a_call_for_each_pair_of_drives(struct row_cluster *c,
                                                                                   struct fixture *f)
 {
@@ -239,6 +312,44 @@ static void repair__gives_up_a_log_that_outgrows_its_shard(struct row_cluster *c
     assert_int_equal(count_gaps(c), 0);
 }
 
+static void repair__gives_up_the_overlong_log_of_a_lone_survivor(struct row_cluster *c, struct fixture *f)
+{
+    for (uint32_t i = 0; i < f->gc->count; i++)
+        f->gc->worker[i]->log_entries_min = 50;
+    row_cluster_down(row_cluster_holder(c, AWAY));
+    for (int i = 0; i < 10; i++)
+        write_rows(c, 20, 1, "missed");
+    row_cluster_down(row_cluster_holder(c, 1));
+    assert_int_equal(run_passes(f, 1).walks, 0);
+    assert_int_equal(count_gaps(c), 1);
+    assert_int_equal(keys(row_cluster_holder(c, 0), ROW_KEY_ACCEPT_LOG), 2);
+    row_cluster_up(row_cluster_holder(c, 1));
+    row_cluster_up(row_cluster_holder(c, AWAY));
+    later(f, 3);
+    assert_true(is_level(c));
+    assert_int_equal(count_gaps(c), 0);
+}
+
+static void keep_no_log(struct row_cluster *c, void *arg)
+{
+    struct fixture f;
+
+    (void)arg;
+    setup(&f, c);
+    for (int i = 0; i < 3; i++) {
+        write_rows(c, 300, 1, "again");
+        later(&f, 1);
+        assert_int_equal(keys(row_cluster_holder(c, 0), ROW_KEY_ACCEPT_LOG), 1);
+    }
+    teardown(&f);
+}
+
+static void repair__leaves_an_only_replica_no_log(void **state)
+{
+    (void)state;
+    row_cluster_run(1, 1, keep_no_log, NULL);
+}
+
 static bool delete_key(void *batch, struct slice key, struct slice value)
 {
     (void)value;
@@ -274,6 +385,32 @@ static void repair__marks_a_gap_in_the_shards_of_an_earlier_release(struct row_c
     assert_int_equal(count_gaps(c), 3);
     expect_one_walk(f);
     assert_int_equal(count_gaps(c), 0);
+}
+
+/* Release 0.5 writes rows, and leaves the keys of the log as they are. */
+static void repair__marks_a_gap_after_a_step_back_to_an_earlier_release(struct row_cluster *c)
+{
+    struct kv_batch *batch = kv_batch_new();
+    struct slice mark[3];
+    struct arena arena;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    write_rows(c, 20, 1, "first");
+    for (uint32_t i = 0; i < 3; i++) {
+        row_cluster_reopen(c->device[i]);
+        assert_int_equal(kv_get(c->device[i]->kv, SLICE("m"), &arena, &mark[i]), 0);
+    }
+    assert_int_equal(count_gaps(c), 0);
+    write_rows(c, 20, 1, "unlogged");
+    change_logs(c, delete_key);
+    for (uint32_t i = 0; i < 3; i++) {
+        assert_int_equal(kv_batch_put(batch, SLICE("m"), mark[i]), 0);
+        assert_int_equal(kv_write(c->device[i]->kv, batch), 0);
+        row_cluster_reopen(c->device[i]);
+    }
+    assert_int_equal(count_gaps(c), 3);
+    arena_done(&arena);
+    kv_batch_free(batch);
 }
 
 static void repair__walks_a_shard_whose_logs_are_damaged(struct row_cluster *c, struct fixture *f)
@@ -320,9 +457,14 @@ int main(void)
         GC_CASE(repair__reads_a_row_once_that_was_written_often),
         GC_CASE(repair__reads_nothing_for_writes_on_their_way),
         GC_CASE(repair__goes_on_between_the_others_while_a_replica_is_away),
+        GC_CASE(repair__without_a_cursor_reads_level_logs_only_in_their_turn),
+        ROW_CASE(sums__look_for_a_difference_from_the_newest_write_backwards, 3),
         GC_CASE(repair__compares_unchanged_shards_with_a_call_for_each_pair_of_drives),
         ROW_CASE(repair__leaves_no_log_of_a_forgotten_shard, 3),
         GC_CASE(repair__gives_up_a_log_that_outgrows_its_shard),
+        GC_CASE(repair__gives_up_the_overlong_log_of_a_lone_survivor),
+        cmocka_unit_test(repair__leaves_an_only_replica_no_log),
+        ROW_CASE(repair__marks_a_gap_after_a_step_back_to_an_earlier_release, 3),
         GC_CASE(repair__marks_a_gap_in_the_shards_of_an_earlier_release),
         GC_CASE(repair__walks_a_shard_whose_logs_are_damaged),
         GC_CASE(repair__walks_for_a_difference_that_no_log_explains),
