@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/bytes.h"
-#include "proxy/object/service.h"
+#include "proxy/object/version.h"
 
 static struct slice finish(struct row_name *name, char kind, struct slice object, bool end, const void *tail,
                            size_t tail_size)
@@ -117,6 +117,14 @@ WAITS int row_erase(struct object_service *s, const struct shard *shard, struct 
 
     value.tombstone = true;
     return row_write(s->options.rows, shard, name, &value, deadline, NULL, NULL, err);
+}
+
+WAITS void row_erase_leftover(struct object_service *s, const struct shard *shard, struct slice name, int64_t deadline)
+{
+    struct shard any_settings = *shard;
+
+    any_settings.config = (struct ballot) { 0 };
+    (void)row_erase(s, &any_settings, name, deadline, NULL);
 }
 
 struct swap {

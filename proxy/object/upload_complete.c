@@ -318,7 +318,7 @@ WAITS static void upload_over(struct name_work *w, const uint8_t *id)
 {
     struct row_name row;
 
-    (void)row_erase(w->service, &w->held.shard, upload_name(w, id, &row), w->deadline, NULL);
+    row_erase_leftover(w->service, &w->held.shard, upload_name(w, id, &row), w->deadline);
     stats_dirty(w->service, w->container);
     counter_inc(upload_completed);
 }
@@ -452,7 +452,7 @@ WAITS static void parts_trim(struct completion *c)
             if (name_parse(page.entries[i].name, &object, id, &number, &suffix) == ROW_PART &&
                 !(number == 0 && slice_equal(suffix, pb_slice(c->meta->table_suffix))) &&
                 !table_has(&c->table, &at, number, suffix))
-                (void)row_erase(w->service, &w->held.shard, page.entries[i].name, w->deadline, NULL);
+                row_erase_leftover(w->service, &w->held.shard, page.entries[i].name, w->deadline);
         }
         struct slice last = page.entries[page.count - 1].name;
         memcpy(begin.bytes, last.data, last.size);

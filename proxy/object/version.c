@@ -356,8 +356,7 @@ WAITS int version_replace(struct name_work *w, const struct head *head, Rs__RowV
         rc = head_swap(w, head, value, meta, err);
     /* Of null versions there is one: the archived one that no head names any more goes. */
     if (rc == 0 && null && head->meta && head->meta->null_key.len == VERSION_BYTES)
-        (void)row_erase(w->service, &w->held.shard, name_version(&row, w->name, head->meta->null_key.data), w->deadline,
-                        NULL);
+        row_erase_leftover(w->service, &w->held.shard, name_version(&row, w->name, head->meta->null_key.data), w->deadline);
     return rc;
 }
 

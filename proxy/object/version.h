@@ -130,5 +130,7 @@ WAITS int version_edit(struct object_service *s, struct container *c, struct sli
 
 /* The upload that made this object is over: its row goes before the object may be replaced (upload.c). */
 WAITS int upload_settle(struct name_work *w, const Rs__ObjectMeta *meta, struct error *err);
+/* Erases a row that a committed change has left without use, also if the settings have changed since. The search for strays makes up for a failure. */
+WAITS void row_erase_leftover(struct object_service *s, const struct shard *shard, struct slice name, int64_t deadline);
 
 #endif

@@ -2,8 +2,11 @@
 #include "tests/lib/cases.h"
 #include "tests/lib/test.h"
 
+#include "base/rpc_private.h"
+#include "proto/row.pb-c.h"
 #include "proxy/object/checksum.h"
 #include "proxy/object/upload.h"
+#include "storage/row/row_fsm.h"
 #include "tests/lib/object_cluster.h"
 
 enum { PART = 200 * 1024, LAST = 777, PARTS_MAX = 300 };
@@ -173,6 +176,53 @@ static void whole(struct object_cluster *f)
     object_cluster_collect(f, 6);
     assert_int_equal(object_cluster_blobs(f), 0);
     assert_int_equal(parts_there(&u), 0);
+    container_unref(c);
+}
+
+static struct {
+    struct rpc_method real;
+    struct upload    *upload;
+    struct event      changed;
+} ending;
+
+/* Changes the settings when the object is made, before its upload's row goes. */
+static int change_before_erasure(void *ctx, const struct rpc_request *request, struct rpc_message *reply, struct error *err)
+{
+    const Rs__RowAcceptRequest *accept = (const Rs__RowAcceptRequest *)request->message->head;
+    struct upload              *u = ending.upload;
+    struct slice                acl = SLICE(".r:*");
+
+    if (!(accept->flags & ROW_FLAG_TOMBSTONE) || !slice_starts(pb_slice(accept->name), SLICE("\0u")))
+        return ending.real.handler(ctx, request, reply, err);
+    ending.upload = NULL;
+    if (u) {
+        assert_int_equal(container_update(u->f->service, u->c, &(struct config_changes) { .read_acl = &acl }, u->f->soon, NULL), 0);
+        event_set(&ending.changed);
+    }
+    assert_int_equal(event_wait(&ending.changed, TASK_FOREVER), 0);
+    return ending.real.handler(ctx, request, reply, err);
+}
+
+static void complete__beside_a_change_of_settings_leaves_no_upload(struct object_cluster *f)
+{
+    struct container  *c = object_cluster_container(f, "box", VERSIONING_OFF);
+    struct rpc_method *accept = &f->rows->rpc->methods[METHOD_ROW_ACCEPT];
+    struct upload      u;
+
+    begin(f, c, "o", CHECKSUM_CRC32C, false, &u);
+    body(&u, 5);
+    ending.real = *accept;
+    ending.upload = &u;
+    accept->handler = change_before_erasure;
+    assert_int_equal(complete(&u), 0);
+    assert_null(ending.upload);
+    row_cluster_quiet(f->rows);
+    *accept = ending.real;
+    container_unref(c);
+    c = object_cluster_open(f, "box");
+    struct shard_stats stats;
+    assert_int_equal(container_stats(f->service, c, f->soon, &stats, NULL), 0);
+    assert_int_equal(stats.bytes, 2 * PART + LAST);
     container_unref(c);
 }
 
@@ -566,6 +616,7 @@ int main(void)
         TEST_CASE("complete__that_died_among_versions_is_finished_or_judged_anew", .on_objects = half_done_versioned),
         cmocka_unit_test(complete__decided_before_versions_were_kept_keeps_what_it_replaces),
         TEST_CASE("copy__leaves_no_lock_or_parts_to_its_next_try", .on_objects = copied_under_old_settings),
+        OBJECT_CASE(complete__beside_a_change_of_settings_leaves_no_upload),
         TEST_CASE("bucket__name_belongs_to_one_account", .on_objects = buckets),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
