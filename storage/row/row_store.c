@@ -691,7 +691,9 @@ WAITS static void gather(struct commit *c)
     struct row_store *store = c->batch.store;
     struct row_op    *op;
 
-    while (c->count < ROW_BATCH_OPS && c->bytes < ROW_BATCH_BYTES && c->batch.arena.used < ROW_BATCH_ARENA / 4 &&
+    /* One append must fit a segment of the journal. */
+    uint64_t half = journal_segment_bytes(store->journal) / 2, bytes_max = half < ROW_BATCH_BYTES ? half : ROW_BATCH_BYTES;
+    while (c->count < ROW_BATCH_OPS && c->bytes < bytes_max && c->batch.arena.used < ROW_BATCH_ARENA / 4 &&
            (op = queue_take(store))) {
         c->bytes += op_bytes(op);
         op->code = judge(c, op);
