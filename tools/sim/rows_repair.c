@@ -46,7 +46,8 @@ WAITS static void write_row(void *arg, uint32_t at)
     uint32_t key =
         trial->at_random ? (uint32_t)rng_below(run_rng(trial->run), 2 * (uint64_t)trial->rows) : at;
 
-    (void)rows_write_unrecorded(trial->run, trial->life, FIRST_KEY + key); /* One that fails differs too. */
+    int rc = rows_write_unrecorded(trial->run, trial->life, FIRST_KEY + key);
+    trial->run->ok += rc == 0; /* One that fails differs too. */
     task_sleep(trial->pause_ns);
 }
 
