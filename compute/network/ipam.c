@@ -348,6 +348,17 @@ int port_address(struct rest_call *call, Rs__NeutronPort *port, const struct ip_
     return call->status;
 }
 
+static bool take_last(struct taker *t, const Rs__NeutronSubnet *subnet, char text[IP_TEXT_MAX])
+{
+    struct ip_range pools[SUBNET_POOLS_MAX];
+    uint32_t        count = subnet_pools(subnet, pools);
+
+    if (count == 0)
+        return false;
+    pools[0].first = pools[0].last = pools[count - 1].last;
+    return take_nth(t, subnet, pools, 0, text);
+}
+
 int port_join(struct rest_call *call, Rs__NeutronPort *port, const Rs__NeutronSubnet *subnet)
 {
     struct taker taker = { 0 }, *t = &taker;
@@ -364,7 +375,9 @@ int port_join(struct rest_call *call, Rs__NeutronPort *port, const Rs__NeutronSu
     port->fixed_ips = more;
     if (subnet_is_auto(subnet) && !port_is_router(port))
         return take_auto(t, subnet);
-    if (!take_any(t, subnet, text))
+    /* A DHCP port without an address has outlived its subnets. Restored ports may want their low addresses back. */
+    bool outlived = port_is_dhcp(port) && port->n_fixed_ips == 0;
+    if (!(outlived && take_last(t, subnet, text)) && !take_any(t, subnet, text))
         return rest_fail_as(call, 409, "IpAddressGenerationFailure", "No more IP addresses available on network %s.", port->network_id);
     return add(t, subnet, text);
 }

@@ -238,6 +238,10 @@ def test_deleted_together(lab, admin):
         restore(api, server)
         lab.reach(server, 'ACTIVE')
         check(seen() == before and net.show('floatingip', floating)['port_id'] == port)
+        # The DHCP port has outlived the subnet, and could have taken the server's address.
+        dhcp, = admin.ok(200, 'GET', f'//v2.0/ports?network_id={network}&device_owner=network:dhcp',
+                         service='network')['ports']
+        check([address['ip_address'] for address in dhcp['fixed_ips']] == ['10.8.0.254'])
 
     with report.test('a deletion that was stuck and is repeated keeps the ports that went meanwhile'):
         daemon = int(Path(qemu(server)[1], 'libvirtd.pid').read_text())
