@@ -499,8 +499,10 @@ def test_an_upload_does_not_end_under_the_former_key(world):
         check(b' 100 ' in upload.recv(4096))
         encrypt(world, bucket, SSEAlgorithm='aws:kms', KMSMasterKeyID=new)
         upload.sendall(b'x')
-        check(b' 503 ' in upload.recv(4096))
-    check('Contents' not in boto.list_objects_v2(Bucket=bucket))
+        check(b' 200 ' in upload.recv(4096))
+    world.kms.disable_key(KeyId=old)
+    stored = boto.get_object(Bucket=bucket, Key='o')
+    check(stored['SSEKMSKeyId'] == new and stored['Body'].read() == b'x')
 
 
 def test_members_cannot_lift_the_quota(world):
