@@ -555,16 +555,16 @@ const struct scenario scenarios[] = {
         .verify = objects_verify, .orphans = objects_orphans, .unwhole = motion_unwhole, .free_workload = s3_workload_free,
     },
     {
-        .name = "disks-wear", .summary = "one guest writes at any rate: at most 8 bytes are written for each byte, and none once it stops",
-        .options = DISKS_WITH(6, .to_scale = true), .script = disks_wear_script, .steps = 1500, .orphans = disks_wear_excess,
-    },
-    {
         .name = "disks-year", .summary = "a year of snapshots, clones and overwrites on drives that are 80% full, then full; kills, power cuts",
         .options = { .nodes = 6, .row_replicas = 5, .objects = true, .disks = true, .aged = true, .disk_bytes = 48 * 1024 * 1024,
                      .journal_segment_bytes = 256 * 1024, .journal_segments = 3, .volume_bytes = 8 * 1024 * 1024, .gc_ms = 250, .purge_ms = 20000 },
         .faults = FAULT_KILL | FAULT_POWER, .script = disks_year_faults,
         .keys = 1, .clients = 1, .steps = 365, .step = disks_year_step, .prepare = disks_year_prepare,
         .verify = disks_year_verify, .orphans = disks_year_excess, .free_workload = disks_year_free,
+    },
+    {
+        .name = "disks-wear", .summary = "one guest writes at any rate: at most 8 bytes are written for each byte, and none once it stops",
+        .options = DISKS_WITH(6, .to_scale = true), .script = disks_wear_script, .steps = 1500, .orphans = disks_wear_excess,
     },
     {
         .name = "disks-outage", .summary = "a volume on well-filled drives takes every write while a machine is away, and after its return",
