@@ -1,6 +1,7 @@
 /* The replica's side of storage/row/row_transfer.h: the source exports rows, and the target installs them. */
 #include "storage/node/transfer_service.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
@@ -59,6 +60,7 @@ static int add_row(struct export *e, struct slice name, const struct row_head *h
     row->expires_s = head->expires_s;
     row->meta = pb_data(head->meta);
     row->data = pb_data(data);
+    assert(e->count < sizeof e->rows / sizeof(Rs__RowCopy *));
     e->rows[e->count++] = row;
     e->bytes += row_copy_size(row);
     return 0;
@@ -214,8 +216,10 @@ WAITS static int scan_page(struct export *e, struct page *page)
                             .out_capacity = SCAN_BYTES};
     int rc = scan.out ? row_store_scan(e->store, &scan) : -E_OVERLOAD;
 
-    for (size_t at = 0; rc == 0 && at < scan.out_size; page->count++)
+    for (size_t at = 0; rc == 0 && at < scan.out_size; page->count++) {
+        assert(page->count < request->limit); /* With 'tombstones', every entry counts towards it. */
         rc = row_range_entry_decode(slice_of(scan.out, scan.out_size), &at, &page->entry[page->count]);
+    }
     return rc == 0 && scan.more ? end_page_after(e, slice_of(scan.upto, scan.upto_size)) : rc;
 }
 

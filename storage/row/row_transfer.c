@@ -1,6 +1,7 @@
 /* storage/row/row_transfer.c - see row_transfer.h. */
 #include "storage/row/row_transfer.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/counter.h"
@@ -370,6 +371,7 @@ static void advance(const struct round *round)
     struct row_transfer *t = round->transfer;
     bool scanned = t->position_size == 0;
 
+    assert(row_quorum(&t->source.members, t->members));
     t->behind = false;
     for (uint32_t left = t->members; left; left &= left - 1) {
         const Rs__RowExportReply *reply = export_of(round, (uint8_t)__builtin_ctz(left));
@@ -422,6 +424,8 @@ int row_transfer_round(struct row_transfer *t, int64_t deadline)
 int row_transfer_init(struct row_transfer *t, struct row_client *client, const struct shard *root,
                       struct ballot config, const struct pieces_move *move)
 {
+    assert(move->from.size > 0 && move->from.size <= ROW_NAME_MAX);
+    assert(move->step > 0 && move->step <= ROW_COPIES_MAX);
     *t = (struct row_transfer){.client = client,
                                .move = move,
                                .source_place = shard_piece(root->ring, root->id, config, move->source),
