@@ -102,7 +102,7 @@ API_LONG = tests/api/server/server_move_test.py
 API     := $(filter-out $(API_LONG),$(sort $(wildcard tests/api/*/*_test.py)))
 PROJECT := $(sort $(wildcard tests/compat/*_test.py tests/docs/*_test.py) tests/tools/conformance_test.py tests/tools/monitoring_test.py tests/tools/runner_test.py tests/tools/release_test.py tests/tools/explain_test.py tests/tools/affected_test.py tests/tools/advice_test.py tests/bench/method_test.py)
 LONG    := $(API_LONG) $(sort $(wildcard tests/long/*/*_test.py))
-CLUSTER  = tests/cluster/remove_policy_test.py tests/cluster/ok_to_stop_test.py tests/cluster/placement_test.py tests/cluster/one_cloud_test.py tests/soak/checker_test.py tests/cluster/garbage_test.py tests/cluster/load_test.py tests/cluster/clock_test.py tests/cluster/health_truth_test.py tests/cluster/cluster_test.py
+CLUSTER  = tests/cluster/links_test.py tests/cluster/remove_policy_test.py tests/cluster/ok_to_stop_test.py tests/cluster/placement_test.py tests/cluster/one_cloud_test.py tests/soak/checker_test.py tests/cluster/garbage_test.py tests/cluster/load_test.py tests/cluster/clock_test.py tests/cluster/health_truth_test.py tests/cluster/cluster_test.py
 ROUTES   = $(B)/tests/api/common/routes
 FAULTS   = $(B)/tests/cluster/faults.so
 PAGES   := $(sort $(wildcard tests/dashboard/*_test.*))
@@ -131,10 +131,10 @@ NEED_GUEST = $(B)/tests/compute/server/hypervisor/guest_test $(foreach d,image p
 ifneq ($(CROSS),)
 # The slowest run only if T picks them. The others need libvirt, the network of a compute host, or what QEMU lacks: seccomp (child),
 # a program that executes itself (kv_repair), a recvmmsg that stores its length even if the caller is killed (loan),
-# a whole TCP_INFO (conn_bulk), and SO_BUF_LOCK (conn_path).
+# a whole TCP_INFO (conn_bulk), and SO_BUF_LOCK (conn_buffers).
 NOT_EMULATED := $(if $(T),,$(filter-out %/kv_repair_test,$(SLOW_UNIT))) \
                 $(foreach t,compute/network/agent/agent compute/network/agent/ruleset compute/server/hypervisor/guest compute/server/hypervisor/life \
-                  compute/network/agent/dns_relay compat/halt_mark base/child base/conn_bulk base/conn_path \
+                  compute/network/agent/dns_relay compat/halt_mark base/child base/schedule/conn_bulk base/schedule/conn_buffers \
                   storage/device/kv_repair proxy/block/nbd/loan,$(B)/tests/$(t)_test)
 TESTS   := $(filter-out $(NOT_EMULATED),$(TESTS))
 PAGES   :=
@@ -493,6 +493,9 @@ $(B)/tests/bench/ringstack-ungated: $(CMD_O) $(B)/obj/tests/lib/fake_lease.o $(L
 
 $(B)/tests/bench/platter: tests/bench/platter.c
 	$(Q)mkdir -p $(@D) && $(CC) -std=gnu17 -O2 $(WARN) -D_GNU_SOURCE -o $@ $< -lfuse3
+
+$(B)/tests/bench/radio: tests/bench/radio.c
+	$(Q)mkdir -p $(@D) && $(CC) -std=gnu17 -O2 $(WARN) -D_GNU_SOURCE -o $@ $< -lm
 
 $(FAULTS): tests/cluster/faults.c
 	$(Q)mkdir -p $(@D) && $(CC) -std=gnu17 -O2 $(WARN) -D_GNU_SOURCE -shared -fPIC -o $@ $< -ldl

@@ -576,7 +576,6 @@ void conn_tls_names(const struct conn *conn, const char **ret_version, const cha
 
 void conn_detach(struct conn *conn)
 {
-    conn_leave_path(conn);
     poller_remove(&conn->kernel->poller, &conn->pfd);
     conn->kernel = NULL;
 }
@@ -616,10 +615,9 @@ struct conn *conn_free(struct conn *conn)
     if (conn->ssl && !conn->ended && !conn->pfd.closed)
         conn_tls_end(conn);
     conn_tls_free(conn);
+    conn_stop_pacing(conn);
     poller_close(&conn->kernel->poller, &conn->pfd);
     counter_add(conn_open, -1);
-    conn_leave_path(conn);
-    free(conn->pace);
     free(conn);
     return NULL;
 }

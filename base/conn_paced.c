@@ -76,9 +76,9 @@ int conn_write_paced(struct conn *conn, const struct iovec *iov, int count, size
         int rc = conn_write_at_least(conn, offer, parts, step_bytes, TASK_FOREVER, &sent);
         conn->patience = 0;
         conn->extensions = 0;
+        conn_finish_step(conn, rc == 0 ? sent : 0);
         if (rc)
             return rc;
-        conn_finish_step(conn, sent);
         done += sent;
         *io_sent += sent;
     }

@@ -58,23 +58,17 @@ bool conn_read_progress(const struct conn *conn, struct tcp_progress *ret_progre
 {
     struct tcp_info info;
     socklen_t size = sizeof info;
+    int unacked = 0;
 
     if (getsockopt(conn_socket(conn), IPPROTO_TCP, TCP_INFO, &info, &size) != 0 ||
-        size < offsetof(struct tcp_info, tcpi_min_rtt) + sizeof info.tcpi_min_rtt ||
-        info.tcpi_min_rtt == UINT32_MAX)
+        size < offsetof(struct tcp_info, tcpi_snd_wnd) + sizeof info.tcpi_snd_wnd ||
+        info.tcpi_min_rtt == UINT32_MAX || ioctl(conn_socket(conn), SIOCOUTQ, &unacked) != 0)
         return false;
-    /* Not from tcpi_bytes_sent, which counts twice what the machine's own queue has dropped. */
-    int queued = 0;
-    if (ioctl(conn_socket(conn), SIOCOUTQ, &queued) != 0)
-        return false;
-    uint32_t flying =
-        (uint32_t)queued > info.tcpi_notsent_bytes ? (uint32_t)queued - info.tcpi_notsent_bytes : 0;
-    *ret_progress = (struct tcp_progress){.sent = info.tcpi_bytes_acked + flying,
-                                          .acked = info.tcpi_bytes_acked,
-                                          .round_trip_min = info.tcpi_min_rtt * NS_PER_US,
-                                          .round_trip = info.tcpi_rtt * NS_PER_US,
-                                          .unsent = info.tcpi_notsent_bytes,
-                                          .segment_bytes = info.tcpi_snd_mss};
+    *ret_progress = (struct tcp_progress){.acked = info.tcpi_bytes_acked,
+                                          .unacked = (uint32_t)unacked,
+                                          .peer_window = info.tcpi_snd_wnd,
+                                          .segment_bytes = info.tcpi_snd_mss,
+                                          .round_trip_min = info.tcpi_min_rtt * NS_PER_US};
     return true;
 }
 
@@ -87,8 +81,7 @@ struct tcp_arrivals conn_read_arrivals(const struct conn *conn)
     if (ioctl(conn_socket(conn), SIOCINQ, &unread) != 0 || unread > capacity)
         unread = capacity;
     return (struct tcp_arrivals){.out_of_order = info.tcpi_rcv_ooopack,
-                                 .free_bytes = (uint32_t)(capacity - unread),
-                                 .round_trip = info.tcpi_rcv_rtt * NS_PER_US};
+                                 .free_bytes = (uint32_t)(capacity - unread)};
 }
 
 bool conn_is_loopback(const struct conn *conn)

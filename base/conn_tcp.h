@@ -22,10 +22,11 @@ int conn_grow_receive_buffer(struct conn *conn, int bytes);
 void conn_lock_receive_buffer(struct conn *conn, bool locked);
 
 struct tcp_progress {
-    uint64_t sent, acked;   /* Bytes since the connection began, without retransmissions. */
+    uint64_t acked;       /* Bytes since the connection began. */
+    uint32_t unacked;     /* Written bytes, sent or not. */
+    uint32_t peer_window; /* So many of them have room at the peer. */
+    uint32_t segment_bytes;
     int64_t round_trip_min; /* Of the last minutes, in ns. */
-    int64_t round_trip;     /* Smoothed. */
-    uint32_t unsent, segment_bytes;
 };
 bool conn_read_progress(const struct conn *conn,
                         struct tcp_progress *ret_progress); /* False: the kernel does not tell. */
@@ -33,7 +34,6 @@ bool conn_read_progress(const struct conn *conn,
 struct tcp_arrivals {
     uint32_t out_of_order; /* Packets since the connection began. */
     uint32_t free_bytes;   /* Roughly, in the receive buffer. */
-    int64_t round_trip;    /* In ns, as estimated from the data that arrives. */
 };
 struct tcp_arrivals conn_read_arrivals(const struct conn *conn); /* Zeros where the kernel does not tell. */
 

@@ -205,20 +205,17 @@ static void count_departure(struct link *link, const struct out_frame *frame, in
     size_t payload = frame->bytes - frame->head_size - sizeof frame->tail;
 
     flow_usage_add(link->tcp->env, FLOW_LINK, frame->flow, frame->bytes, now - frame->queued_at);
-    if (link->bulk && frame->flow.flow_class != FLOW_INTERACTIVE) /* Not a ping. */
-        conn_note_bulk_write(link->conn, frame->flow, payload);
-    else
-        conn_note_flow(link->conn, frame->flow, payload);
+    conn_note_flow(link->conn, frame->flow, payload);
 }
 
-static WAITS int write_bulk(struct link *link, const struct iovec *iov, int count)
+static WAITS int write_bulk(struct link *link, struct flow flow, const struct iovec *iov, int count)
 {
     int unsent_max = 2 * (int)conn_bulk_step_bytes(link->conn);
 
     if (unsent_max != link->unsent_max)
         conn_limit_unsent(link->conn, unsent_max);
     link->unsent_max = unsent_max;
-    return conn_write_bulk(link->conn, iov, count, RPC_TCP_WRITE_MS * NS_PER_MS);
+    return conn_write_bulk(link->conn, link->node, flow, iov, count, RPC_TCP_WRITE_MS * NS_PER_MS);
 }
 
 /* Writes the frames whose turn it is. The batch is short, since no later frame can overtake it. */
@@ -245,12 +242,10 @@ static WAITS int write_some(struct link *link)
         bytes += frame->bytes;
         batch[count++] = frame;
     } while (link->queue.count > 0 && bytes < STEP_BYTES && n + FRAME_IOV_MAX <= IOV_MAX_);
-    if (link->bulk)
-        rc = write_bulk(link, iov, n);
+    if (link->bulk && count > 0)
+        rc = write_bulk(link, batch[count - 1]->flow, iov, n);
     else
         rc = conn_write_patiently(link->conn, iov, n, RPC_TCP_WRITE_MS * NS_PER_MS);
-    if (!link->bulk)
-        conn_finish_step(link->conn, bytes);
     for (int i = 0; i < count; i++)
         frame_free(batch[i]);
     return rc;
@@ -306,7 +301,6 @@ static WAITS int finish_bulk_read(struct link *link, size_t bytes)
     if (now >= link->tell_at && link->twin && conn_link_is_shared(link->conn) &&
         push_ping(link->twin, RPC_PING_LINK_SHARED) == 0)
         link->tell_at = now + TELL_MS * NS_PER_MS;
-    conn_keep_acks_prompt(link->conn, bytes);
     link->step_read += bytes;
     if (link->step_read < STEP_BYTES || link->step_read < conn_bulk_step_bytes(link->conn))
         return 0;

@@ -2,6 +2,7 @@
 #include "base/schedule/conn_buffers.h"
 
 #include <math.h>
+#include <sys/param.h>
 
 #include "base/conn_tcp.h"
 
@@ -9,7 +10,8 @@ enum {
     UNSENT_BYTES_MIN = 32 * 1024,
     UNREAD_BYTES_MIN = 64 * 1024,
     UNREAD_BYTES_PER_MS = 256 * 1024, /* At least, for each millisecond of the round trip. */
-    UNREAD_BYTES_MAX = 64 * 1024 * 1024
+    UNREAD_BYTES_MAX = 64 * 1024 * 1024,
+    WINDOW_FIT_MS = 20
 };
 
 static const double AVERAGE_S = 0.5, BUFFERED_S = 0.06;
@@ -57,4 +59,29 @@ void conn_buffers_fit_receive(struct conn_buffers *buffers, struct conn *conn, u
     conn_lock_receive_buffer(conn, false);
     conn_grow_receive_buffer(conn, bytes);
     conn_lock_receive_buffer(conn, true);
+}
+
+/* The kernel sets the limit anew whenever it grows the buffer, so the narrowing is repeated. */
+void conn_buffers_narrow_window(struct conn_buffers *buffers, struct conn *conn, double outnumbered)
+{
+    struct tcp_progress progress;
+
+    if (buffers->updated_at - buffers->narrowed_at < WINDOW_FIT_MS * NS_PER_MS ||
+        !conn_read_progress(conn, &progress))
+        return;
+    double seconds = (double)(progress.round_trip_min + CONN_UPLOAD_QUEUE_MS * NS_PER_MS) / NS_PER_S;
+    /* Under a longer queue, windows shrink to their fixed parts. So these decide the projects' shares. */
+    double segments = fmax(1, outnumbered) - 0.5;
+    double bytes = buffers->recent_bytes / AVERAGE_S * seconds + segments * progress.segment_bytes;
+    int former = conn_limit_window(conn, (int)fmin(UNREAD_BYTES_MAX, fmax(progress.segment_bytes, bytes)));
+
+    buffers->wide_window = MAX(buffers->wide_window, former);
+    buffers->narrowed_at = buffers->updated_at;
+}
+
+void conn_buffers_restore_window(struct conn_buffers *buffers, struct conn *conn)
+{
+    if (buffers->wide_window)
+        conn_limit_window(conn, MAX(buffers->wide_window, buffers->unread_max));
+    buffers->wide_window = 0;
 }

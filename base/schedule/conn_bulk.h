@@ -8,29 +8,24 @@
 
 /* Notes that the connection carries a payload of 'flow', in either direction. */
 void conn_note_flow(struct conn *conn, struct flow flow, size_t bytes);
-/* The same for bulk bytes that are written next. They set the connection's share of the link. */
-void conn_note_bulk_write(struct conn *conn, struct flow flow, size_t bytes);
 bool conn_link_is_shared(struct conn *conn);
 /* To encrypt or decrypt before other tasks get a turn. Long steps take less CPU time, and suit a lone user. */
 size_t conn_bulk_step_bytes(const struct conn *conn);
 void conn_note_peer_link_shared(struct conn *conn);
 
 /* To another node. As conn_write_patiently(), in steps between which other tasks run. */
-WAITS int conn_write_bulk(struct conn *conn, const struct iovec *iov, int count, int64_t timeout_ns);
+WAITS int conn_write_bulk(struct conn *conn, uint32_t node, struct flow flow, const struct iovec *iov,
+                          int count, int64_t timeout_ns);
 
 /* To a client, for the task's flow. Waits until a step may be written, and lowers '*io_bytes' to the step's size.
- * conn_finish_step() follows the write, and also an interactive one to a node. -ECANCELED. */
+ * conn_finish_step() follows the write. -ECANCELED. */
 WAITS int conn_await_step(struct conn *conn, size_t *io_bytes);
 void conn_finish_step(struct conn *conn, size_t bytes);
-void conn_leave_path(struct conn *conn); /* Before the connection closes, or moves to another loop. */
+void conn_stop_pacing(struct conn *conn); /* Before the socket closes. */
 
-/* From a client, after each read of a body. While the link is shared and full, a small receive window keeps the
- * client from sending in bursts, and a pause keeps all uploads below the link's rate. */
+/* From a client, after each read of a body. Waits while the task's project has more than its share of a full link. */
 WAITS void conn_pace_upload(struct conn *conn, size_t bytes_read);
 /* How many of 'bytes' such a read may take. The client would answer a long read with a burst. */
 size_t conn_limit_read(const struct conn *conn, size_t bytes);
-/* From another node, after each read. Linux acknowledges at once only while the buffer has room beyond the window.
- * This keeps such room, so that the sender does not take a busy core here for a full link. */
-void conn_keep_acks_prompt(struct conn *conn, size_t bytes_read);
 
 #endif

@@ -21,6 +21,7 @@ static void send_report(struct conn_upload *upload, struct conn *conn, int64_t n
     upload->out_of_order = arrivals.out_of_order;
     pthread_mutex_lock(&uploads_lock);
     link_uploads_note_report(&uploads, now, task_flow().project, &report);
+    upload->outnumbered = link_uploads_outnumbered(&uploads, task_flow().project);
     pthread_mutex_unlock(&uploads_lock);
 }
 
@@ -51,14 +52,7 @@ WAITS void conn_upload_await_share(struct conn_upload *upload, struct conn *conn
         (void)task_sleep_until(next);
 }
 
-int conn_upload_owed_window(const struct conn_upload *upload, struct conn *conn)
+double conn_uploads_rate(void)
 {
-    /* After a pause, the rates and the round trip are stale, and the upload would begin with a burst. */
-    if (env_now(&conn->kernel->env) - upload->reported_at >= 2 * LINK_UPLOAD_SAMPLE_MS * NS_PER_MS)
-        return 0;
-    int64_t round_trip = conn_read_arrivals(conn).round_trip;
-    pthread_mutex_lock(&uploads_lock);
-    int window = link_uploads_owed_window(&uploads, task_flow().project, round_trip);
-    pthread_mutex_unlock(&uploads_lock);
-    return window;
+    return uploads.rate;
 }

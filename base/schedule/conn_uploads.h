@@ -8,6 +8,7 @@
 struct conn_upload {
     int64_t reported_at;
     uint32_t out_of_order; /* Packets, as of then. */
+    double outnumbered;    /* By link_uploads_outnumbered(), as of then. */
     bool limited;          /* The last read was subject to its project's limit. */
 };
 
@@ -16,7 +17,6 @@ struct conn_upload {
 WAITS void conn_upload_await_share(struct conn_upload *upload, struct conn *conn, size_t bytes_read,
                                    bool queued);
 
-/* The least receive window that gives the task's project its share. 0 if the connection has not been uploading. */
-int conn_upload_owed_window(const struct conn_upload *upload, struct conn *conn);
+double conn_uploads_rate(void); /* Of all projects, in bytes a second. */
 
 #endif

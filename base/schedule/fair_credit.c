@@ -29,19 +29,19 @@ static uint32_t cost_of(uint32_t amount)
     return amount > FLOW_SMALL_BYTES ? amount : FLOW_SMALL_BYTES;
 }
 
-static void add_waiter(struct fair_credit *credit, struct waiter *waiter, uint32_t amount, uint32_t cost)
+static void add_waiter(struct fair_credit *credit, struct waiter *waiter, uint32_t amount)
 {
     *waiter = (struct waiter){.amount = amount};
     wait_group_add(&waiter->served, 1);
-    fair_queue_push(&credit->waiting, &waiter->item, task_flow(), cost);
+    fair_queue_push(&credit->waiting, &waiter->item, task_flow(), cost_of(amount));
     serve_waiters(credit);
 }
 
-static WAITS int take_credit(struct fair_credit *credit, uint32_t amount, uint32_t cost)
+WAITS int fair_credit_take(struct fair_credit *credit, uint32_t amount)
 {
     struct waiter waiter;
 
-    add_waiter(credit, &waiter, amount, cost);
+    add_waiter(credit, &waiter, amount);
     int rc = wait_group_wait(&waiter.served, TASK_FOREVER);
     if (rc == 0)
         return 0;
@@ -51,21 +51,11 @@ static WAITS int take_credit(struct fair_credit *credit, uint32_t amount, uint32
     return rc;
 }
 
-WAITS int fair_credit_take(struct fair_credit *credit, uint32_t amount)
-{
-    return take_credit(credit, amount, cost_of(amount));
-}
-
-WAITS int fair_credit_take_turn(struct fair_credit *credit, uint32_t bytes)
-{
-    return take_credit(credit, 1, bytes);
-}
-
 WAITS void fair_credit_take_shielded(struct fair_credit *credit, uint32_t amount)
 {
     struct waiter waiter;
 
-    add_waiter(credit, &waiter, amount, cost_of(amount));
+    add_waiter(credit, &waiter, amount);
     wait_group_wait_shielded(&waiter.served);
 }
 

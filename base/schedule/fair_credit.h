@@ -15,8 +15,6 @@ struct fair_credit {
 };
 
 WAITS int fair_credit_take(struct fair_credit *credit, uint32_t amount); /* -ECANCELED. */
-/* Takes 1, but counts as 'bytes' (above 0) in the order of the waiters. -ECANCELED. */
-WAITS int fair_credit_take_turn(struct fair_credit *credit, uint32_t bytes);
 WAITS void fair_credit_take_shielded(struct fair_credit *credit,
                                      uint32_t amount); /* Not ended by cancellation. */
 void fair_credit_give(struct fair_credit *credit, uint32_t amount);

@@ -2,7 +2,6 @@
 #include "base/schedule/link_uploads.h"
 
 #include <assert.h>
-#include <limits.h>
 #include <math.h>
 
 #include "base/env.h"
@@ -17,9 +16,7 @@ enum {
     FILLING_MAX_MS = 1500,
     CATCH_UP_MS = 3,     /* The event loop's timers are coarse. */
     WAIT_MAX_MS = 15000, /* Well below the time-outs of clients. */
-    FORGET_MS = 5000,    /* Without a cut. */
-    /* Windows are sized for no longer round trip, because a receiver's estimate includes the sender's pauses. */
-    ROUND_TRIP_MAX_MS = 30
+    FORGET_MS = 5000     /* Without a cut. */
 };
 
 static const double AVERAGE_S = 0.2, DEEPEST_CUT = 0.5, SLIGHTEST_CUT = 0.9;
@@ -27,8 +24,6 @@ static const double AVERAGE_S = 0.2, DEEPEST_CUT = 0.5, SLIGHTEST_CUT = 0.9;
 static const double GROWTH_PER_S2 = 0.7;
 /* Below this part of the full rate, the others have not used what the last cut freed. Another cut would not help them. */
 static const double BUSY = 0.8;
-/* A project is owed this part of an equal share. Windows for whole shares would keep a queue from draining. */
-static const double OWED = 0.95;
 
 static double to_seconds(int64_t ns)
 {
@@ -98,6 +93,7 @@ static void finish_sample(struct link_uploads *uploads, int64_t now)
         }
     }
     uploads->sample_at = now;
+    uploads->rate = total;
     if (uploads->cut_at == 0 || now - uploads->cut_at >= FORGET_MS * NS_PER_MS)
         uploads->full_rate = fmax(RATE_MIN, total);
     uploads->full_rate =
@@ -151,27 +147,15 @@ void link_uploads_note_report(struct link_uploads *uploads, int64_t now, uint32_
                               uploader->filling_from + FILLING_MAX_MS * NS_PER_MS);
 }
 
-int link_uploads_owed_window(const struct link_uploads *uploads, uint32_t project, int64_t round_trip)
+double link_uploads_outnumbered(struct link_uploads *uploads, uint32_t project)
 {
-    const struct link_uploader *own = uploads->projects, *end = own + LINK_UPLOADERS;
+    uint32_t own = find_uploader(uploads, project)->senders, most = own;
 
-    while (own < end && own->project != project)
-        own++;
-    if (own == end || own->senders == 0)
-        return 0;
-    /* Slower projects may want no more than they have, so only the faster ones count as sharers. */
-    double shared = own->rate;
-    uint32_t sharers = 1;
-    for (const struct link_uploader *other = uploads->projects; other < end; other++) {
-        if (other->rate > own->rate) {
-            shared += other->rate;
-            sharers++;
-        }
-    }
-    if (sharers == 1)
-        return 0;
-    double seconds = fmin(to_seconds(round_trip), to_seconds(ROUND_TRIP_MAX_MS * NS_PER_MS));
-    return (int)fmin(INT_MAX, OWED * shared / sharers / own->senders * seconds);
+    for (const struct link_uploader *other = uploads->projects; other < uploads->projects + LINK_UPLOADERS;
+         other++)
+        if (other->senders > most)
+            most = other->senders;
+    return own == 0 ? 1 : (double)most / own;
 }
 
 int64_t link_uploads_paused_until(struct link_uploads *uploads, uint32_t project)

@@ -31,7 +31,8 @@ struct link_uploader {
 struct link_uploads {
     struct link_uploader projects[LINK_UPLOADERS];
     int64_t sample_at, cut_at;
-    double full_rate; /* Of all projects, when the present limits began. */
+    _Atomic double rate; /* Of all projects. May be read at any time. */
+    double full_rate;    /* Of all projects, when the present limits began. */
 };
 
 /* What a connection reports once in LINK_UPLOAD_SAMPLE_MS. */
@@ -44,9 +45,8 @@ struct link_upload_report {
 void link_uploads_note_read(struct link_uploads *uploads, int64_t now, uint32_t project, uint64_t bytes);
 void link_uploads_note_report(struct link_uploads *uploads, int64_t now, uint32_t project,
                               const struct link_upload_report *report);
-/* The least receive window for each connection of a project that is slower than another, else 0.
- * Windows that only follow their rate shrink under a queue, until all connections are equally slow. */
-int link_uploads_owed_window(const struct link_uploads *uploads, uint32_t project, int64_t round_trip);
+/* The connections of the project that has the most, as a multiple of this project's. */
+double link_uploads_outnumbered(struct link_uploads *uploads, uint32_t project);
 /* A reader first waits for this time, which may move on meanwhile. */
 int64_t link_uploads_paused_until(struct link_uploads *uploads, uint32_t project);
 /* Then it pays for its bytes. Returns when it may go on, or 0 if the project has no limit. */

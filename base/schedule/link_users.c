@@ -1,10 +1,7 @@
 /* base/schedule/link_users.c - see base/schedule/link_users.h. */
 #include "base/schedule/link_users.h"
 
-#include <stdatomic.h>
-
 #include "base/env.h"
-#include "base/schedule/fair_queue.h"
 
 enum {
     REFRESH_MS = 100,
@@ -55,39 +52,4 @@ void link_users_note_reply(struct link_users *users, int64_t now)
 bool link_users_is_shared(const struct link_users *users, int64_t now)
 {
     return now < users->shared_until;
-}
-
-static void add_sender(_Atomic uint64_t *senders, uint32_t second)
-{
-    uint64_t seen = *senders, next;
-
-    do {
-        uint32_t counted = (uint32_t)(seen >> 32);
-        uint64_t before = counted + 1 == second ? (uint16_t)seen : 0;
-
-        next = counted >= second ? seen + 1 : (uint64_t)second << 32 | before << 16 | 1;
-    } while (!atomic_compare_exchange_weak(senders, &seen, next));
-}
-
-static uint16_t count_senders(uint64_t senders)
-{
-    uint16_t count = (uint16_t)senders, before = (uint16_t)(senders >> 16);
-
-    return count > before ? count : before;
-}
-
-double link_users_weigh(struct link_users *users, struct link_sender *sender, int64_t now, struct flow flow)
-{
-    uint32_t second = (uint32_t)(now / NS_PER_S), group = flow.project % LINK_USER_GROUPS;
-    double weight = 0;
-
-    if (sender->second != second)
-        *sender = (struct link_sender){.second = second};
-    if (!(sender->groups[flow.flow_class] & 1U << group))
-        add_sender(&users->senders[flow.flow_class][group], second);
-    sender->groups[flow.flow_class] |= 1U << group;
-    for (enum flow_class c = 0; c < FLOW_CLASSES; c++)
-        for (uint32_t groups = sender->groups[c]; groups; groups &= groups - 1)
-            weight += (double)fair_class_weight(c) / count_senders(users->senders[c][__builtin_ctz(groups)]);
-    return weight / fair_class_weight(FLOW_BULK);
 }

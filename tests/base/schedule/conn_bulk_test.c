@@ -25,8 +25,9 @@ WAITS static int64_t count_paced_bytes(struct conn *conn)
     static char frame[FRAME_BYTES];
     int64_t before = counter_value("link_paced_bytes");
 
-    assert_int_equal(conn_write_bulk(conn, &(struct iovec){frame, sizeof frame}, 1, PATIENCE_S * NS_PER_S),
-                     0);
+    assert_int_equal(
+        conn_write_bulk(conn, 1, FLOW_SYSTEM, &(struct iovec){frame, sizeof frame}, 1, PATIENCE_S * NS_PER_S),
+        0);
     return counter_value("link_paced_bytes") - before;
 }
 

@@ -341,31 +341,6 @@ static void projects_share_a_budget(void **state)
     assert_int_equal(budget.available, MIB);
 }
 
-WAITS static void take_turns(void *arg)
-{
-    struct load *load = arg;
-
-    task_set_flow(load->flow);
-    while (!task_cancelled() && fair_credit_take_turn(&budget, load->bytes) == 0) {
-        load->done += task_sleep(NS_PER_MS) == 0;
-        fair_credit_give(&budget, 1);
-    }
-}
-
-static void projects_take_turns_by_bytes(void **state)
-{
-    struct load small = {.flow.project = 1, .bytes = 8192}, large = {.flow.project = 2, .bytes = 4 * 8192};
-
-    (void)state;
-    budget = (struct fair_credit){.available = 1};
-    for (int i = 0; i < 50; i++)
-        assert_int_equal(env_spawn(&world.env, "user", take_turns, i < 2 ? &small : &large), 0);
-    run_for(1);
-    assert_in_range(small.done, 790, 810);
-    stop_loads();
-    assert_int_equal(budget.available, 1);
-}
-
 WAITS static void compute(void *arg)
 {
     struct load *load = arg;
@@ -477,7 +452,6 @@ int main(void)
         ON(nvme, projects_share_a_budget),          ON(nvme, turns_are_short_among_projects),
         ON(nvme, the_loop_turns_to_small_requests), ON(hard_disk, a_brief_client_is_soon_forgotten),
         ON(nvme, a_lone_project_keeps_its_batches), ON(caching_ssd, a_busy_loop_keeps_its_drive_busy),
-        ON(nvme, projects_take_turns_by_bytes),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

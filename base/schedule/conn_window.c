@@ -1,0 +1,317 @@
+/* base/schedule/conn_window.c - see base/schedule/conn_window.h. */
+#include "base/schedule/conn_window.h"
+
+#include <assert.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "base/conn_private.h"
+#include "base/conn_tcp.h"
+#include "base/schedule/conn_buffers.h"
+#include "base/schedule/fair_queue.h"
+#include "base/schedule/link_window.h"
+
+enum {
+    LOOK_EVERY_US = 1000, /* The resolution of the event loop's timers. */
+    LOOK_APART_US = 200,
+    STALL_MS = 200, /* Without an acknowledgement. A dead peer's bytes must not keep the window shut. */
+    SLOW_READER_MS = 3000,
+    ROUND_TRIP_MAX_MS = 1000,
+    FULL_MS = 2000,
+    ACKS_LATE_MS = 200,
+    /* FAIR_BURST_BYTES would let a newcomer keep a slow link for seconds. */
+    COST_PER_BYTE = 16
+};
+static const double UPLOADS_PART = 0.25;   /* Of the uplink's rate. Less cannot fill the other direction. */
+static const uint64_t UPLINK = UINT64_MAX; /* A key that no node has. */
+
+/* On its task's stack. */
+struct waiter {
+    struct fair_item turn; /* First. */
+    struct worker_job wake_up;
+    _Atomic bool posted; /* 'wake_up' is on its way. */
+    struct wait_group woken;
+    struct env *env;
+    struct conn_sender *sender;
+    uint32_t bytes;
+    bool granted;
+};
+
+struct conn_window {
+    struct conn_window *next;
+    uint64_t key;
+    uint32_t senders; /* Under windows_lock. */
+
+    pthread_mutex_t lock; /* A leaf, for the rest. */
+    struct link_window size;
+    struct fair_queue waiting;
+    struct waiter *watcher; /* The kernel reports no acknowledgements, so one waiter looks for all. */
+    struct conn_sender *flying;
+    uint64_t in_flight, granted;
+    uint64_t delivered_to; /* The latest step that has arrived, as 'granted' was after it. */
+    int64_t looked_at, round_trip;
+};
+
+static struct conn_window *windows;
+static pthread_mutex_t windows_lock = PTHREAD_MUTEX_INITIALIZER; /* A leaf. */
+static _Atomic int64_t full_until, acks_late_until;
+static _Atomic double uplink_rate;
+
+static struct conn_window **find_window(uint64_t key)
+{
+    struct conn_window **place = &windows;
+
+    while (*place && (*place)->key != key)
+        place = &(*place)->next;
+    return place;
+}
+
+static void join_window(struct conn_sender *sender, struct conn *conn, uint64_t key)
+{
+    assert(!sender->window);
+    pthread_mutex_lock(&windows_lock);
+    struct conn_window **place = find_window(key);
+    if (!*place && (*place = calloc(1, sizeof **place))) {
+        (*place)->key = key;
+        pthread_mutex_init(&(*place)->lock, NULL);
+        link_window_init(&(*place)->size);
+    }
+    *sender = (struct conn_sender){.window = *place, .conn = conn};
+    if (*place)
+        (*place)->senders++;
+    pthread_mutex_unlock(&windows_lock);
+}
+
+void conn_window_join_node(struct conn_sender *sender, struct conn *conn, uint32_t node)
+{
+    join_window(sender, conn, node);
+}
+
+void conn_window_join_uplink(struct conn_sender *sender, struct conn *conn)
+{
+    join_window(sender, conn, UPLINK);
+}
+
+void conn_window_leave(struct conn_sender *sender)
+{
+    struct conn_window *window = sender->window;
+
+    if (!window)
+        return;
+    pthread_mutex_lock(&window->lock);
+    if (sender->listed) {
+        struct conn_sender **place = &window->flying;
+
+        while (*place != sender)
+            place = &(*place)->next;
+        *place = sender->next;
+    }
+    pthread_mutex_unlock(&window->lock);
+    *sender = (struct conn_sender){0};
+
+    pthread_mutex_lock(&windows_lock);
+    if (--window->senders == 0) {
+        assert(window->waiting.count == 0 && !window->flying);
+        *find_window(window->key) = window->next;
+        pthread_mutex_destroy(&window->lock);
+        free(window);
+    }
+    pthread_mutex_unlock(&windows_lock);
+}
+
+bool conn_window_note_uploads(int64_t now, double bytes_per_s)
+{
+    if (now >= full_until || bytes_per_s < UPLOADS_PART * uplink_rate * NS_PER_S)
+        return false;
+    acks_late_until = now + ACKS_LATE_MS * NS_PER_MS;
+    return true;
+}
+
+/* --- Under the window's lock --- */
+
+static void read_socket(struct conn_window *window, struct conn_sender *sender, int64_t now)
+{
+    struct tcp_progress progress;
+
+    sender->in_flight = 0;
+    if (!conn_read_progress(sender->conn, &progress))
+        return;
+    window->round_trip = MIN(window->round_trip, progress.round_trip_min);
+    if (progress.acked != sender->acked)
+        sender->moved_at = now;
+    sender->acked = progress.acked;
+    /* A slow reader's bytes wait for room at the peer, and its kernel is slow to acknowledge them. */
+    if (progress.unacked > progress.peer_window)
+        sender->slow_until = now + SLOW_READER_MS * NS_PER_MS;
+    uint32_t reserved = sender->reserved;
+    /* Any peer may delay its acknowledgement of a single segment. */
+    if (reserved == 0 && progress.unacked <= progress.segment_bytes) {
+        if (progress.unacked < sender->step_bytes)
+            window->delivered_to = MAX(window->delivered_to, sender->granted_at);
+        return;
+    }
+    if (now >= sender->slow_until && now - sender->moved_at <= STALL_MS * NS_PER_MS)
+        sender->in_flight = (uint64_t)progress.unacked + reserved;
+}
+
+/* Bytes that later ones have overtaken are lost, or wait on a path of their own. They do not count. */
+static void count_in_flight(struct conn_window *window, int64_t now)
+{
+    window->looked_at = now;
+    window->in_flight = 0;
+    if (window->flying)
+        window->round_trip = ROUND_TRIP_MAX_MS * NS_PER_MS;
+    for (struct conn_sender *sender = window->flying; sender; sender = sender->next)
+        read_socket(window, sender, now);
+    for (struct conn_sender **place = &window->flying, *sender; (sender = *place);) {
+        sender->listed = sender->in_flight > 0 && sender->granted_at > window->delivered_to;
+        if (!sender->listed) {
+            *place = sender->next;
+            continue;
+        }
+        window->in_flight += sender->in_flight;
+        place = &sender->next;
+    }
+}
+
+static bool is_open(const struct conn_window *window)
+{
+    return window->in_flight < link_window_bytes(&window->size);
+}
+
+static void adapt_window(struct conn_window *window, struct env *env)
+{
+    int64_t now = env_now(env);
+
+    if (now - window->looked_at <
+        (is_open(window) ? LINK_WINDOW_UNUSED_MS * NS_PER_MS : LOOK_APART_US * NS_PER_US))
+        return;
+    count_in_flight(window, now);
+    bool waited = window->watcher != NULL;
+    int64_t behind_uploads = now < acks_late_until ? CONN_UPLOAD_QUEUE_MS * NS_PER_MS : 0;
+    struct link_look look = {.waited = waited,
+                             .now = now,
+                             .wall = env_wall(env),
+                             .delivered = window->granted - MIN(window->granted, window->in_flight),
+                             .in_flight = window->in_flight,
+                             .round_trip = window->round_trip + behind_uploads};
+
+    link_window_adapt(&window->size, &look);
+    if (window->key == UPLINK)
+        uplink_rate = window->size.rate;
+    if (waited && window->in_flight > 0)
+        full_until = now + FULL_MS * NS_PER_MS;
+}
+
+static void finish_wake_up(struct worker_job *job)
+{
+    struct waiter *waiter = job->arg;
+
+    waiter->posted = false;
+    if (waiter->woken.count > 0)
+        wait_group_done(&waiter->woken);
+}
+
+static void wake_waiter(struct waiter *waiter)
+{
+    if (!atomic_exchange(&waiter->posted, true))
+        env_post(waiter->env, &waiter->wake_up);
+}
+
+static void grant_step(struct conn_window *window, struct waiter *waiter)
+{
+    struct conn_sender *sender = waiter->sender;
+
+    waiter->granted = true;
+    window->in_flight += waiter->bytes;
+    window->granted += waiter->bytes;
+    sender->reserved = sender->step_bytes = waiter->bytes;
+    sender->granted_at = window->granted;
+    if (sender->listed)
+        return;
+    sender->moved_at = env_now(waiter->env);
+    sender->listed = true;
+    sender->next = window->flying;
+    window->flying = sender;
+}
+
+static void serve_waiters(struct conn_window *window, struct waiter *self)
+{
+    for (struct fair_item *first; (first = fair_queue_peek(&window->waiting, FAIR_ALL_CLASSES));) {
+        struct waiter *waiter = (struct waiter *)first;
+
+        adapt_window(window, self->env);
+        if (!is_open(window))
+            return;
+        fair_queue_take(&window->waiting, first);
+        grant_step(window, waiter);
+        if (waiter != self)
+            wake_waiter(waiter);
+    }
+}
+
+/* Releases the lock meanwhile. */
+static WAITS int await_grant(struct conn_window *window, struct waiter *self, int64_t deadline)
+{
+    for (;;) {
+        serve_waiters(window, self);
+        int64_t now = env_now(self->env);
+        if (self->granted || now >= deadline)
+            return 0;
+        if (!window->watcher)
+            window->watcher = self;
+        int64_t until = window->watcher == self ? now + LOOK_EVERY_US * NS_PER_US : deadline;
+        if (self->woken.count == 0)
+            wait_group_add(&self->woken, 1);
+        pthread_mutex_unlock(&window->lock);
+        int rc = wait_group_wait(&self->woken, until);
+        pthread_mutex_lock(&window->lock);
+        if (rc == -ECANCELED)
+            return rc;
+    }
+}
+
+WAITS int conn_window_await_step(struct conn_sender *sender, struct flow flow, int64_t deadline,
+                                 size_t *io_bytes)
+{
+    struct conn_window *window = sender->window;
+
+    assert(*io_bytes > 0);
+    if (!window)
+        return 0;
+    struct waiter self = {.wake_up = {.done = finish_wake_up, .arg = &self},
+                          .env = &sender->conn->kernel->env,
+                          .sender = sender};
+    pthread_mutex_lock(&window->lock);
+    uint32_t step = link_window_step_bytes(&window->size);
+    self.bytes =
+        *io_bytes < step + step / 2 ? (uint32_t)*io_bytes : step; /* No write for a small remainder. */
+    fair_queue_push(&window->waiting, &self.turn, flow, self.bytes * COST_PER_BYTE);
+    int rc = await_grant(window, &self, deadline);
+    if (!self.granted) {
+        fair_queue_remove(&window->waiting, &self.turn);
+        grant_step(window, &self);
+    }
+    if (rc != 0)
+        sender->reserved = 0;
+    if (window->watcher == &self) {
+        window->watcher = (struct waiter *)fair_queue_peek(&window->waiting, FAIR_ALL_CLASSES);
+        if (window->watcher)
+            wake_waiter(window->watcher);
+    }
+    pthread_mutex_unlock(&window->lock);
+
+    if (self.posted) {
+        if (self.woken.count == 0)
+            wait_group_add(&self.woken, 1);
+        wait_group_wait_shielded(&self.woken);
+    }
+    *io_bytes = self.bytes;
+    return rc;
+}
+
+void conn_window_finish_step(struct conn_sender *sender)
+{
+    sender->reserved = 0;
+}
