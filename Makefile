@@ -480,6 +480,7 @@ $(B)/tests/proxy/s3/lifecycle_work_test: TEST_LD += -Wl,--wrap=object_move
 $(B)/tests/compute/server/hypervisor/watch_test: TEST_LD += -Wl,--wrap=guest_call,--wrap=guest_list,--wrap=virt_call,--wrap=virt_take_news,--wrap=virt_runs
 $(B)/tests/compute/server/hypervisor/detach_test: TEST_LD += -Wl,--wrap=guest_call,--wrap=virt_call,--wrap=guest_look,--wrap=link_wait
 $(B)/tests/admin/backup/protect/series_edit_test: TEST_LD += -Wl,--wrap=txn_commit,--wrap=series_job_fence,--wrap=job_lock_held_until
+$(B)/tests/admin/health/control_probe_test: TEST_LD += -Wl,--wrap=event_queues_report,--wrap=event_queues_report_replication
 $(B)/tests/compat/alert_records_test: TEST_LD += -Wl,--wrap=health_report,--wrap=mail_send,--wrap=webhook_send
 $(B)/tests/proxy/block/disk/map_class_test: TEST_LD += -Wl,--wrap=segment_store_chunks,--wrap=bundles_rewrite
 $(B)/tests/proxy/object/move_retry_test: TEST_LD += -Wl,--wrap=version_edit,--wrap=body_open_stored,--wrap=resume_await_retry

@@ -14,7 +14,6 @@
 #include "admin/health/health.h"
 #include "cluster/release.h"
 #include "cluster/ring_report.h"
-#include "control/pages.h"
 #include "proto/cluster.pb-c.h"
 
 static uint32_t list_rings(const struct cloud *cloud, struct named_ring rings[POLICIES_MAX + CLOUD_INDEX_RINGS_MAX])
@@ -110,7 +109,7 @@ WAITS static json_t *control_json(struct cloud *cloud)
     uint64_t revision = 0;
     int64_t  began = env_now(cloud->env);
 
-    int rc = control_peek(cloud->control, SLICE("cluster/"), SLICE("cluster0"), NULL, &revision);
+    int rc = health_ask_control(cloud, &revision);
     const char *etcd = cloud->plan->etcd.members;
     json_t     *where = etcd ? json_string(etcd) : json_sprintf("node %u", cloud->plan->control_node);
     return json_pack("{s:s, s:o, s:b, s:s, s:I, s:f}", "kind", etcd ? "etcd" : "embedded", "where", where, "up", rc == 0, "why",
@@ -138,14 +137,16 @@ WAITS static void add_classes(struct cloud *cloud, json_t *answer)
 
 int cluster_status(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
-    if (cloud->operable) {
+    json_t *control = control_json(cloud);
+    bool    has_control = json_is_true(json_object_get(control, "up"));
+
+    if (cloud->operable)
         cloud_ask_own_drives(cloud);
+    if (cloud->operable && has_control)   /* In an outage the drives may never finish a survey. */
         cluster_survey_refresh(cloud);
-    }
 
     const struct cloud_plan *plan = cloud->plan;
     struct named_ring        rings[POLICIES_MAX + CLOUD_INDEX_RINGS_MAX];
-    json_t                  *control = control_json(cloud);
     json_t                  *nodes = json_array(), *devices = json_array(), *list = json_array();
     uint32_t                 ring_count = list_rings(cloud, rings);
     char                     id[17];
@@ -168,7 +169,7 @@ int cluster_status(struct cloud *cloud, const json_t *request, json_t **ret_answ
     rc |= json_object_set_new(answer, "public_address", cluster_public_address_json(cloud));
     rc |= json_object_set_new(answer, "policies", ring_report_policies(cloud));
     json_t *rebuild;
-    if (answer && cloud->operable && json_is_true(json_object_get(control, "up")) && rebuild_status(cloud, NULL, &rebuild, NULL) == 0) {
+    if (answer && cloud->operable && has_control && rebuild_status(cloud, NULL, &rebuild, NULL) == 0) {
         rc |= json_object_set_new(answer, "rebuild", rebuild);
         add_classes(cloud, answer);
     }

@@ -2,6 +2,7 @@
 #include "admin/api/drive_lists.h"
 
 #include "admin/health/drive_reports.h"
+#include "admin/health/health.h"
 #include "cluster/cloud_private.h"
 #include "cluster/drives/healing.h"
 #include "cluster/drives/ring_calls.h"
@@ -22,10 +23,19 @@ static void add_drives(struct cloud *cloud, json_t *answer)
     json_object_set_new(answer, "drives", drives);
 }
 
+WAITS static int require_control(struct cloud *cloud, struct error *err)
+{
+    int rc = health_ask_control(cloud, NULL);
+
+    return rc ? error_set(err, rc, "the control store: %s", error_text(rc)) : 0;
+}
+
 int ring_status_with_disks(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
-    int rc = ring_call_status(cloud, request, ret_answer, err);
+    int rc = require_control(cloud, err);
 
+    if (rc == 0)
+        rc = ring_call_status(cloud, request, ret_answer, err);
     if (rc == 0)
         add_drives(cloud, *ret_answer);
     return rc;
@@ -34,8 +44,10 @@ int ring_status_with_disks(struct cloud *cloud, const json_t *request, json_t **
 int healing_status_with_disks(struct cloud *cloud, const json_t *request, json_t **ret_answer,
                               struct error *err)
 {
-    int rc = healing_status(cloud, request, ret_answer, err);
+    int rc = require_control(cloud, err);
 
+    if (rc == 0)
+        rc = healing_status(cloud, request, ret_answer, err);
     if (rc == 0)
         add_drives(cloud, *ret_answer);
     return rc;

@@ -12,6 +12,7 @@
 #include "cluster/drives/drives.h"
 #include "cluster/drives/healing.h"
 #include "admin/backup/control/control_backups.h"
+#include "admin/health/control_probe.h"
 #include "admin/health/health_checks.h"
 #include "admin/health/health_requests.h"
 #include "admin/health/host_calls.h"
@@ -36,12 +37,13 @@
 #define BACKUP_KEY SLICE(BACKUP_TIME_KEY)
 
 /* With the time-outs of its calls, this keeps the verdict less than 30 s old. */
-enum { GATHER_EVERY_MS = 5000, WEBHOOKS_TIMEOUT_MS = 1000 };
+enum { GATHER_EVERY_MS = 5000, QUEUES_TIMEOUT_MS = 1000 };
 enum { MEMBER_SILENT_MS = 10000 /* Longer than an etcd member takes to restart. */ };
 
 struct health {
     struct health_facts facts;
     struct space *space;
+    bool control_silent; /* The last read of the control store that had all its time got no answer. */
     int64_t member_silent_since[CLOUD_NODES_MAX]; /* By place in the plan; 0: it answers. */
     struct periodic job;
     struct recheck backups; /* Of the next three, each of which goes through all backups. */
@@ -165,42 +167,81 @@ WAITS static int gather_stored(void *arg)
     return 0;
 }
 
-WAITS static int gather(void *arg)
+WAITS static void gather_webhooks(void *arg)
 {
-    struct cloud *cloud = arg;
+    struct cloud *cloud = ((struct gathering *)arg)->cloud;
+    struct health_facts *facts = ((struct gathering *)arg)->facts;
+
+    facts->webhooks = calloc(EVENT_QUEUES_MAX, sizeof *facts->webhooks);
+    if (facts->webhooks)
+        (void)event_queues_report(cloud->services->events,
+                                  env_now(cloud->env) + QUEUES_TIMEOUT_MS * NS_PER_MS, facts->webhooks,
+                                  &facts->webhook_count);
+}
+
+WAITS static void gather_replication(void *arg)
+{
+    struct cloud *cloud = ((struct gathering *)arg)->cloud;
+    struct health_facts *facts = ((struct gathering *)arg)->facts;
+
+    facts->replication = calloc(EVENT_QUEUES_MAX, sizeof *facts->replication);
+    if (facts->replication)
+        (void)event_queues_report_replication(cloud->services->events,
+                                              env_now(cloud->env) + QUEUES_TIMEOUT_MS * NS_PER_MS,
+                                              facts->replication, &facts->replication_count);
+}
+
+int health_ask_control(struct cloud *cloud, uint64_t *ret_revision)
+{
+    struct health *health = cloud->services->health;
+    int rc = control_probe(cloud, health->control_silent, ret_revision);
+
+    if (rc == 0)
+        health->control_silent = false;
+    if (rc == 0 || rc == -E_UNAVAILABLE)
+        health->facts.control_code = rc;
+    return rc;
+}
+
+/* The background job does not probe: its patient read finds a store that has come back slow. */
+WAITS static void gather(struct cloud *cloud, bool is_awaited)
+{
     struct health_facts facts = {0};
+    struct gathering gathering = {cloud, &facts};
+    struct task_group queues;
     struct error err;
 
     assert(cloud_on_control_loop(cloud));
+    /* Without a quorum of rows each report takes all its time, so they run beside the rest. */
+    task_group_init(&queues, cloud->env->sched);
+    if (cloud->services->events && cloud->ready) {
+        (void)task_spawn(cloud->env->sched, &queues, "health.webhooks", gather_webhooks, &gathering);
+        (void)task_spawn(cloud->env->sched, &queues, "health.replication", gather_replication, &gathering);
+    }
     data_directory_measure(cloud);
-    if (cloud->operable)
-        cluster_survey_refresh(cloud);
-    facts.control_code = read_backup_time(cloud, &facts.backup_s);
+    if (is_awaited)
+        facts.control_code = health_ask_control(cloud, NULL);
+    if (facts.control_code == 0) {
+        if (cloud->operable)
+            cluster_survey_refresh(cloud);
+        facts.control_code = read_backup_time(cloud, &facts.backup_s);
+        cloud->services->health->control_silent = facts.control_code == -E_UNAVAILABLE;
+    }
     facts.backup_known = facts.control_code == 0;
     /* These need the control store too, and would each wait for it. What fails stays unknown. */
     if (facts.control_code == 0 && cloud->operable)
-        control_poll(cloud->control, gather_stored, &(struct gathering){cloud, &facts});
-    if (cloud->services->events && cloud->ready) {
-        facts.webhooks = calloc(EVENT_QUEUES_MAX, sizeof *facts.webhooks);
-        facts.replication = calloc(EVENT_QUEUES_MAX, sizeof *facts.replication);
-    }
-    if (facts.webhooks)
-        (void)event_queues_report(cloud->services->events,
-                                  env_now(cloud->env) + WEBHOOKS_TIMEOUT_MS * NS_PER_MS, facts.webhooks,
-                                  &facts.webhook_count);
-    if (facts.replication)
-        (void)event_queues_report_replication(cloud->services->events,
-                                              env_now(cloud->env) + WEBHOOKS_TIMEOUT_MS * NS_PER_MS,
-                                              facts.replication, &facts.replication_count);
+        control_poll(cloud->control, gather_stored, &gathering);
     if (cloud->operable && cloud->plan->proxy) /* Only a proxy may ask. */
         (void)disk_maintenance_totals(cloud, &facts.disks, &err);
     if (cloud->operable)
         facts.told = health_requests_gather(cloud);
     if (cloud->ready && !cloud->stopping && cloud_heard_all(cloud))
         space_sample(cloud->services->health->space, cloud);
+    (void)task_group_wait(&queues, TASK_FOREVER);
+    task_group_close(&queues);
     if (facts.control_code == -ECANCELED) {
         release_facts(&facts);
-        return 0;
+        return;
     }
     facts.space = cloud->operable ? health_space(cloud) : NULL;
     /* Both lists are of one moment, or a server whose host is just being given up would be in neither. */
@@ -210,6 +251,11 @@ WAITS static int gather(void *arg)
         facts.addresses = neutron_address_conflicts(cloud->services->neutron);
     release_facts(&cloud->services->health->facts);
     cloud->services->health->facts = facts;
+}
+
+WAITS static int gather_in_background(void *cloud)
+{
+    gather(cloud, false);
     return 0;
 }
 
@@ -224,7 +270,7 @@ int health_start(struct cloud *cloud)
         return -ENOMEM;
     cloud->services->health = health;
     progress_forget_failed(cloud->env);
-    int rc = cloud_job(cloud, &health->job, "health", gather, cloud, GATHER_EVERY_MS, 0);
+    int rc = cloud_job(cloud, &health->job, "health", gather_in_background, cloud, GATHER_EVERY_MS, 0);
     return rc ? rc : probes_start(cloud);
 }
 
@@ -337,7 +383,7 @@ int health_verdict(struct cloud *cloud, const json_t *request, json_t **ret_answ
 int health_call(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     cloud->services->health->backups = (struct recheck){0};
-    gather(cloud);
+    gather(cloud, true);
     return health_verdict(cloud, request, ret_answer, err);
 }
 
