@@ -21,7 +21,7 @@ import time
 from pathlib import Path
 
 from counters import timed
-from method import TURNS, Plan, alternate, run_rows
+from method import TURNS, Plan, alternate, count_rounds, fixed_plan, run_rows
 from sharding import await_sharding
 from systems import releases, run_load
 from testkit.cloud import PROGRAM, Cloud, check
@@ -35,7 +35,7 @@ WRITERS = 64 if TEN_MILLION else 16
 CLOUD_OPTIONS = ['--no-compute', '--no-access-log']
 DISK_BYTES = 3 * OBJECT_BYTES + 2048   # For each object.
 GETS, PAGE = min(50000, OBJECTS // 20), min(1000, OBJECTS // 100)
-FILL_ROUNDS, LIST_TURN_S = TURNS or 20, 0.1
+FILL_PLAN, LIST_TURN_S = fixed_plan(TURNS or 20), 0.1
 
 
 def pids(cloud):
@@ -65,17 +65,17 @@ def wait_until_quiet(cloud, seconds=2):
 
 
 def fill(clouds, objects):
-    """Each round stores its share of the objects, and so does the counted one."""
+    """Each round stores its share of the objects."""
     def turn(name, number, meter):
         cloud = clouds[name]
-        start, end = (objects * share // (FILL_ROUNDS + 1) for share in (number, number + 1))
+        start, end = (objects * share // count_rounds(clouds, FILL_PLAN) for share in (number, number + 1))
         sample = bench(meter, cloud, '--op=put', f'--start={start}', f'--count={end - start}',
                        f'--concurrency={WRITERS}')
         wait_until_quiet(cloud, 2 if end == objects else 0.5)
         return {'put': sample}
 
     before = bytes_written(clouds['ringstack'])
-    row = alternate(clouds, turn, Plan(least=FILL_ROUNDS, most=FILL_ROUNDS))['put']
+    row = alternate(clouds, turn, FILL_PLAN)['put']
     written = bytes_written(clouds['ringstack']) - before
     return row.line(f'PUT {objects} objects', case='fill', objects=objects,
                     write_amplification=round(written / objects / OBJECT_BYTES, 2))

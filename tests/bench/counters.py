@@ -1,7 +1,7 @@
 """What a request costs: CPU time from the processes' clocks, and counts from the kernel's tracepoints.
 
-The meters timed() and counted() run load(), which returns at least 'rate' and 'ops', and add the costs per request.
-A cost that cannot be had is None."""
+The meters run load(), which returns at least 'rate' and 'ops', and add costs per request: timed() the CPU time, and
+counted() the counts too. A cost that cannot be had is None."""
 import contextlib
 import ctypes
 import fcntl
@@ -137,7 +137,7 @@ def counted(pids, load):
             readers.append(watch_disks(stack))
         with if_countable():
             readers.append(watch_system_calls(stack, pids))
-        sample = load()
+        sample = timed(pids, load)
         for read in reversed(readers):
             with if_countable():
                 totals |= read()

@@ -1,5 +1,5 @@
 #!/usr/bin/env tests/python
-"""The verdict of `make bench` on rounds against the previous release, and its tables, from given and seeded rates."""
+"""The verdict of `make bench` on rounds against the previous release, and its tables, from given and seeded turns."""
 import contextlib
 import io
 import json
@@ -18,28 +18,58 @@ import verdict
 from testkit.cloud import Report, check
 
 COSTS = {'ios': 2, 'seeks': 0, 'syscalls': None, 'cpu_us': 1500}
+# A turn's noise in CPU time, the most rounds, and of 100 rows: equal ones that pass, and costlier ones that fail.
+ERROR_RATES = (0.05, 60, 98, 98), (0.1, 60, 98, 88), (0.05, 30, 93, 98), (0.1, 30, 88, 50)
 
 
-def judge(*rates):
-    return verdict.judge([{'ringstack': rate, 'previous': 100} for rate in rates])
+def judge(**ours):
+    """Against a release that has 100 of everything. A measure that is not given is equal."""
+    count = max(map(len, ours.values()))
+    equal = dict.fromkeys(verdict.MEASURES, 100)
+    return verdict.judge([{'ringstack': equal | {measure: values[n] for measure, values in ours.items()},
+                           'previous': equal} for n in range(count)])
 
 
-def simulate(speeds, seed=0, noise=0, turn_s=0, plan=method.Plan(), **labels):
-    """The JSON line of systems with these speeds, whose turns vary by 'noise'."""
+def simulate(speeds, seed=0, noise={}, more={}, turn_s=0, plan=method.Plan(), **labels):
+    """The JSON line of systems with these speeds. By measure: how much a turn varies, and this release's factor."""
     rng, clock = random.Random(seed), mock.Mock(**{'monotonic.return_value': 0})
 
     def turn(name, *_):
         clock.monotonic.return_value += turn_s
-        return {'key': {'rate': speeds[name] * rng.lognormvariate(0, noise), **COSTS}}
+        sample = {'rate': speeds[name], **COSTS}
+        for measure, deviation in noise.items():
+            sample[measure] *= rng.lognormvariate(0, deviation)
+        for measure, factor in more.items() if name == 'ringstack' else ():
+            sample[measure] *= factor
+        return {'key': sample}
     with mock.patch.object(method, 'time', clock):
         return method.alternate(speeds, turn, plan)['key'].line('a row', **labels)
 
 
 def test_limit():
-    """a row is decided only if its whole interval is on one side of 0.95"""
-    check(judge(95.01, 95.01)['verdict'] == 'passes' and judge(94.99, 94.99)['verdict'] == 'slower')
-    check(judge(*[80, 125] * 20) == {'ratio': 1, 'interval': [0.93, 1.075], 'verdict': 'undecided'})
-    check(judge(*[64, 100] * 3)['verdict'] == 'undecided' and judge(*[64, 100] * 20)['verdict'] == 'slower')
+    """each cost fails a row if it is surely more than 5% higher, at an equal rate too"""
+    for cost in 'cpu_us', 'syscalls', 'ios':
+        check(judge(**{cost: [104.9] * 2})['verdict'] == 'passes', cost)
+        found = judge(**{cost: [105.1] * 2})
+        check((found['verdict'], found['worse']) == ('slower', [cost]), found)
+        check(judge(**{cost: [100, 120] * 5})['verdict'] == 'undecided', cost)
+        check(judge(**{cost: [100, 120] * 15})['verdict'] == 'slower', cost)
+
+
+def test_noise():
+    """a noisy rate and stray I/Os leave a row decided, and noisy CPU time or system calls do not"""
+    noisy = [70, 143] * 5
+    for measure, wanted in ('rate', 'passes'), ('ios', 'passes'), ('cpu_us', 'undecided'), ('syscalls', 'undecided'):
+        check(judge(**{measure: noisy})['verdict'] == wanted, measure)
+    cached = {'rate': 1, 'cpu_us': 1, 'ios': 0}
+    for ios, wanted in (0.003, 'passes'), (1, 'slower'):
+        check(verdict.judge([{'ringstack': cached | {'ios': ios}, 'previous': cached}] * 2)['verdict'] == wanted, ios)
+
+
+def test_waiting():
+    """a rate that is clearly lower fails a row whose costs are equal"""
+    check(judge(rate=[95.01] * 2)['verdict'] == 'passes' and judge(rate=[94.99] * 2)['worse'] == ['rate'])
+    check(judge(rate=[64, 100] * 5)['verdict'] == 'undecided' and judge(rate=[64, 100] * 20)['verdict'] == 'slower')
 
 
 def test_coverage():
@@ -48,67 +78,86 @@ def test_coverage():
     for rounds in 2, 6, 20:
         found = [verdict.interval([rng.lognormvariate(0, 0.3) for _ in range(rounds)]) for _ in range(1000)]
         check(930 <= sum(low <= 1 <= high for _, low, high in found) <= 970, rounds)
+    check([round(verdict.student_t(freedom, 0.999), 2) for freedom in (1, 2, 9, 60)] == [636.62, 31.6, 4.78, 3.46])
 
 
 def test_drift():
-    """each rate is compared with that of its own round"""
-    check(verdict.judge([{'ringstack': 0.9 * r, 'previous': r} for r in (50, 100, 900)])['interval'] == [0.9, 0.9])
+    """each turn is compared with that of its own round"""
+    rounds = [{'ringstack': {'rate': 1, 'cpu_us': 1.1 * us}, 'previous': {'rate': 1, 'cpu_us': us}} for us in (5, 90)]
+    check(verdict.judge(rounds)['ratios']['cpu_us'] == [1.1] * 3)
 
 
 def test_error_rates():
-    """with turns that vary by 20%, equal releases do not fail, and a loss of 15% fails as often as the README says"""
-    def failures(speed, **how):
-        lines = [simulate({'ringstack': speed, 'previous': 100}, seed, 0.2, **how) for seed in range(100)]
-        return sum(line['verdict'] == 'slower' for line in lines)
-    check(failures(100) == 0 and failures(100, turn_s=10) == 0)
-    check(failures(85) >= 85)
-    check(failures(85, turn_s=10, plan=method.Plan(most=20)) >= 35)
+    """equal releases pass, and 10% more CPU time or a rate that is 15% lower fails as often as the README says"""
+    def verdicts(cpu_noise, most, **more):
+        noise, plan = {'rate': 0.2, 'cpu_us': cpu_noise, 'ios': 0.2}, method.Plan(most=most)
+        return [simulate(dict.fromkeys(method.RELEASES, 100), seed, noise, more, 1, plan)['verdict']
+                for seed in range(100)]
+    false_alarms = 0
+    for cpu_noise, most, passes, fails in ERROR_RATES:
+        equal, costly = verdicts(cpu_noise, most), verdicts(cpu_noise, most, cpu_us=1.1)
+        check(equal.count('passes') >= passes and costly.count('slower') >= fails, (cpu_noise, most))
+        false_alarms += equal.count('slower')
+    check(false_alarms <= 1 and verdicts(0.05, 60, rate=0.85).count('slower') >= 75)
 
 
 def test_turns():
-    """the releases go first equally often, a peer leaves after ten rounds, and the counted round gives no rate"""
+    """the releases go first equally often, a peer leaves after one counted round, and only timed rounds give rates"""
     order = []
 
     def turn(name, _, meter):
-        if meter is counters.counted:
-            return {'key': {**COSTS, 'rate': 1, 'ios': 7}}
         order.append(name)
-        return {'key': {'rate': 50 if name == 'ringstack' else 100, 'cpu_us': 3}}
+        if meter is counters.counted:
+            return {'key': {**COSTS, 'rate': 1, 'cpu_us': 4, 'ios': 14 if name == 'ringstack' else 7}}
+        return {'key': {'rate': 100, 'cpu_us': 3}}
     line = method.alternate(['ringstack', 'previous', 'peer'], turn)['key'].line('a row')
     first = [name for name in order if name != 'peer'][::2]
-    check((first.count('ringstack'), first.count('previous'), order.count('peer')) == (30, 30, 10))
-    check(line['interval'] == [0.5, 0.5] and line['costs']['peer'] == {**COSTS, 'ios': 7, 'cpu_us': 3})
+    check((first.count('ringstack'), first.count('previous'), order.count('peer')) == (30, 30, 11))
+    check(line['worse'] == ['ios'] and line['costs']['peer'] == {**COSTS, 'ios': 7, 'cpu_us': 3})
+    check(line['rounds'] == [dict.fromkeys(line['costs'], 100)] * 10)
+
+
+def test_fixed_plan():
+    """a fill knows its number of rounds, with and without the previous release"""
+    for names in ['ringstack'], method.RELEASES:
+        turn, plan = mock.Mock(return_value={'key': {'rate': 1, **COSTS}}), method.fixed_plan(4)
+        method.alternate(names, turn, plan)
+        check(turn.call_count == len(names) * method.count_rounds(names, plan), names)
 
 
 def test_plan():
-    """a clear row ends early, an undecided one with the patience, and one that looks slower with the limit"""
+    """a clear row ends early, one that barely passes with the patience, and any other with the limit"""
     plan = method.Plan(patience_s=60, limit_s=400)
-    for rates, ends in (([100, 100], [True] * 3), ([80, 125], [False, True, True]),
-                        ([93, 93], [False, False, True]), ([60, 100], [False, False, True])):
-        check([plan.is_done(10, seconds, [judge(*rates)]) for seconds in (1, 60, 400)] == ends, rates)
+    for ours, ends in (({'cpu_us': [100, 100]}, [True] * 3), ({'cpu_us': [92, 109] * 5}, [False, True, True]),
+                       ({'rate': [80, 125]}, [False, True, True]),
+                       ({'cpu_us': [80, 125]}, [False, False, True]), ({'ios': [110, 110]}, [False, False, True]),
+                       ({'rate': [60, 100]}, [False, False, True])):
+        check([plan.is_done(20, seconds, [judge(**ours)]) for seconds in (1, 60, 400)] == ends, ours)
 
 
 def test_run_rows():
     """all rows are shown with their verdicts, and only slower ones fail the run"""
-    lines = [simulate({'ringstack': speed, 'previous': 100}, 1, noise) for speed, noise in ((50, 0), (95, 1), (99, 0))]
+    lines = [simulate(dict.fromkeys(method.RELEASES, 100), 1, **how)
+             for how in ({'more': {'cpu_us': 1.1, 'rate': 0.5}}, {'noise': {'cpu_us': 2}}, {})]
     with contextlib.redirect_stdout(io.StringIO()) as out, contextlib.redirect_stderr(io.StringIO()) as shown:
         result = method.run_rows(iter(lines), True)
     check(list(map(json.loads, out.getvalue().splitlines())) == lines)
     check([row.split()[-2] for row in shown.getvalue().strip().splitlines()[2:]] == ['slower', 'undecided', 'passes'])
-    check(result.splitlines() == ['1 of 3 rows are more than 5% slower than the previous release:',
-                                  '  a row: 0.50 (0.50 to 0.50), slower'])
+    check(result.splitlines() == ['1 of 3 rows are slower than in the previous release:',
+                                  '  a row: CPU time 1.10 (1.10 to 1.10), rate 0.50 (0.50 to 0.50), slower'])
 
 
 def test_nothing_measured():
-    """a part without verdicts, a single round and a turn that did nothing do not pass"""
-    parts = {'block': [{'case': 'a table'}, judge(50, 200)], 'tls': [{'mode': 'tls'}], 'cold': []}
+    """a part without verdicts, a single round, a turn that did nothing and a row without CPU time do not pass"""
+    parts = {'block': [{'case': 'a table'}, judge(rate=[50, 200])], 'tls': [{'mode': 'tls'}], 'cold': []}
     check(verdict.complaints(parts) == ['tls: no row was compared', 'cold: no row was compared'])
-    for rates, why in ([100], 'needs two rounds'), ([100, 0], 'no request'):
+    for ours, why in (({'rate': [100]}, 'needs two rounds'), ({'rate': [100, 0]}, 'no request'),
+                      ({'cpu_us': [None, None]}, 'needs two rounds')):
         try:
-            result = judge(*rates)
+            result = judge(**ours)
         except AssertionError as error:
             result = str(error)
-        check(why in result, rates)
+        check(why in result, ours)
 
 
 def test_seeks():
@@ -123,6 +172,7 @@ def test_not_counted():
     with mock.patch.object(counters, 'tracepoint', side_effect=OSError('no tracefs')):
         with contextlib.redirect_stderr(io.StringIO()) as shown:
             sample = counters.counted([os.getpid()], lambda: {'ops': 1})
+    check(sample.pop('cpu_us') > 0)
     check(sample == {'ops': 1, 'ios': None, 'seeks': None, 'syscalls': None} and 'no tracefs' in shown.getvalue())
 
 
@@ -228,11 +278,9 @@ def test_object_tables():
     """a rate stands beside its costs and its verdict, and large PUTs beside fio's rate in the same rounds"""
     speeds = {'ringstack': 100, 'previous': 200, 'minio': 25, 'seaweedfs': 50, 'disk': 629}
     lines = [simulate(speeds, mode='warm', op=op, size=size) for op in ('put', 'get') for size in tables.SIZES]
-    for line in lines:
-        line['rounds'][-1]['ringstack'] = 9999   # A round without the peers.
     page, _ = page_from(tables.TABLES, minio=lines, seaweedfs=lines)
     check('| GET 64 KiB | 100 | 25 | 4.0 (4.0 to 4.0) | 2.0 / 2.0 | 0.0 / 0.0 | not counted / not counted | 1.5 / 1.5 '
-          '| 0.50 (0.50 to 0.50), slower |\n' in page)
+          '| rate 0.50 (0.50 to 0.50), slower |\n' in page)
     check('| `replicated-3` | PUT 1 MiB | 315 | 629 | 50% (50% to 50%) |\n' in page)
 
 

@@ -114,7 +114,7 @@ def restarted_rows(stores, sizes, plan=Plan(most=30)):
         yield stores.line(row, 'cold', 'get', size)
 
 
-def stream_rows(stores, plan=Plan(most=20)):
+def stream_rows(stores, plan=Plan(most=30)):
     """A turn is one request. The rates are in MB/s."""
     def options(op, size, prefix):
         return (f'--op={op}', f'--size={size}', f'--prefix={prefix}-', '--objects=1', '--count=1', '--concurrency=1',

@@ -18,9 +18,8 @@ from object_load import OBJECTS, clusters, fresh_rows, restarted_rows, stream_ro
 from systems import Cluster, Lab, OneProcess, releases
 from tables import POLICIES
 from testkit.cinder import Api
-from verdict import RATIO_MIN
 
-PLAN = Plan(most=200, clear=RATIO_MIN, patience_s=240, limit_s=420)
+PLAN = Plan(most=200, patience_s=240, limit_s=420)
 STREAM_PLAN = PLAN._replace(patience_s=120, limit_s=180)   # For each of two rows.
 
 

@@ -1,67 +1,69 @@
 #!/usr/bin/env tests/python
-"""Checks the benchmark's method on this machine, in under four minutes: tools/bench self-check
+"""Checks the benchmark's method on this machine, in under six minutes: tools/bench self-check
 
-Two clusters run the same program, and their comparison must pass. Then the nodes of one cluster are stopped for 15%
-of the time, and the comparison must fail."""
-import concurrent.futures
+Two clusters run the same program, and every row of their comparison must pass. Then one cluster gets a process that
+adds 10% to its CPU time, and the comparison must fail for that reason."""
 import contextlib
 import math
-import os
-import signal
+import multiprocessing
 import sys
-import threading
 import time
+from unittest import mock
 
+from counters import cpu_ns
 from method import RELEASES, Plan, run_rows
 from object_load import clusters, fresh_rows
 from systems import PROGRAM
+from verdict import COST_CAUGHT
 
-STOPPED_SHARE, STOP_S = 0.15, 0.01
-# Never clear, so that noise has all the rounds in which to fail the equal clusters.
-EQUAL_PLAN = Plan(clear=math.inf, limit_s=70)
-SLOWED_PLAN = Plan(most=100, patience_s=110, limit_s=110)
+ADDED_SHARE = COST_CAUGHT - 1
+PAUSE_S, SPIN_STEPS = 0.02, 20000   # Long enough that the added process makes few system calls.
+# Never clear, so that noise has more rounds in which to fail the equal clusters.
+PLAN = Plan(most=100, clear=-math.inf, limit_s=150)
 
 
-def stutter(pids, done):
-    while not done.is_set():
-        began = time.monotonic()
-        try:
-            for pid in pids:
-                os.kill(pid, signal.SIGSTOP)
-            time.sleep(STOP_S)
-        finally:
-            for pid in pids:
-                os.kill(pid, signal.SIGCONT)
-        done.wait((time.monotonic() - began) * (1 / STOPPED_SHARE - 1))
+def burn(pids):
+    theirs, own = cpu_ns(pids), time.process_time_ns()
+    while True:
+        time.sleep(PAUSE_S)
+        wanted = own + ADDED_SHARE * (cpu_ns(pids) - theirs)
+        while time.process_time_ns() < wanted:
+            sum(range(SPIN_STEPS))
 
 
 @contextlib.contextmanager
-def slowed(pids):
-    done = threading.Event()
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        stuttering = pool.submit(stutter, pids, done)
-        try:
+def costlier(system):
+    """Only CPU time is added, which varies more than the counts do."""
+    pids = system.pids()
+    burner = multiprocessing.Process(target=burn, args=[pids], daemon=True)
+    burner.start()
+    try:
+        with mock.patch.object(system, 'pids', lambda: [*pids, burner.pid]):
             yield
-        finally:
-            done.set()
-            stuttering.result()
+    finally:
+        burner.kill()
+        burner.join()
 
 
-def compare(stores, plan, title):
+def compare(stores, title):
     print(title, file=sys.stderr)
-    return run_rows(fresh_rows(stores, '4k', plan, drop=False), compared=True)
+    lines = list(fresh_rows(stores, '4k', PLAN, drop=False))
+    run_rows(lines, compared=True)
+    return lines
 
 
 def main():
     with clusters(dict.fromkeys(RELEASES, PROGRAM), 'ec-4-2') as stores:
-        false_alarm = compare(stores, EQUAL_PLAN, 'One program on both sides:')
-        with slowed(stores.systems['ringstack'].pids()):
-            alarm = compare(stores, SLOWED_PLAN, f'One side stopped for {STOPPED_SHARE:.0%} of the time:')
-    if false_alarm:
-        sys.exit(f'self-check: the program failed against itself: {false_alarm}')
-    if not alarm:
-        sys.exit('self-check: the slowed program did not fail; is the machine idle?')
-    print('self-check: the program passed against itself, and failed when slowed', file=sys.stderr)
+        equal = compare(stores, 'One program on both sides:')
+        with costlier(stores.systems['ringstack']):
+            unequal = compare(stores, f'One side with {ADDED_SHARE:.0%} more CPU time:')
+    if any(line['verdict'] != 'passes' for line in equal):
+        sys.exit('self-check: the program did not pass against itself; is the machine idle?')
+    if not any('cpu_us' in line['worse'] for line in unequal):
+        sys.exit('self-check: the added CPU time failed no row; is the machine idle?')
+    print(f'self-check: the program passed against itself, and failed with {ADDED_SHARE:.0%} more CPU time',
+          file=sys.stderr)
 
 
-main()
+if __name__ == '__main__':
+    main()

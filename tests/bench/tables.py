@@ -6,7 +6,7 @@ import statistics
 from pathlib import Path
 
 from testkit.cloud import TOP, check
-from verdict import describe, interval, ratios
+from verdict import MEASURES, describe, interval, ratio_text, ratios
 
 PAGE = Path(TOP, 'docs/performance.md')
 SIZES = {'4k': ('4 KiB', 4096), '64k': ('64 KiB', 1 << 16), '1m': ('1 MiB', 1 << 20), '16m': ('16 MiB', 1 << 24)}
@@ -77,9 +77,8 @@ def with_interval(values):
     return '{} ({} to {})'.format(*map(number, interval(values)))
 
 
-def rate(line, name, beside):
-    """Over the rounds in which 'beside' took part, so that a row's rates are of the same minutes."""
-    return statistics.geometric_mean(r[name] for r in line['rounds'] if beside in r)
+def rate(line, name):
+    return statistics.geometric_mean(r[name] for r in line['rounds'])
 
 
 def multiple(line, over):
@@ -96,10 +95,9 @@ def details(line, *others):
 
 
 def verdict_table(lines):
-    return table(['Row', 'Rounds', 'Rate, this release / previous', *DETAILS],
-                 [[line['row'], str(len(line['rounds'])),
-                   ' / '.join(number(rate(line, name, 'previous')) for name in ('ringstack', 'previous')),
-                   *details(line, 'previous')] for line in lines if 'verdict' in line])
+    return table(['Row', 'Rounds', *(f'Ratio of {title}' for title in MEASURES.values()), 'Verdict'],
+                 [[line['row'], str(line['judged_rounds']), *(ratio_text(line, measure) for measure in MEASURES),
+                   line['verdict']] for line in lines if 'verdict' in line])
 
 
 class Missing(Exception):
@@ -156,7 +154,7 @@ def object_goal(peer, line):
 
 def object_cells(peer, line):
     size = f'{line["size"][:-1]} {UNITS[line["size"][-1].lower()][0]}'
-    return [f'{line["op"].upper()} {size}', *(number(rate(line, name, peer)) for name in ('ringstack', peer)),
+    return [f'{line["op"].upper()} {size}', *(number(rate(line, name)) for name in ('ringstack', peer)),
             with_interval(ratios(line['rounds'], peer)), *details(line, peer)]
 
 
@@ -170,8 +168,8 @@ def disk_share_table(results):
     def row(peer, policy, size):
         line, mb = results.one(peer, mode='warm', op='put', size=size), size_bytes(size) * POLICIES[policy] / 1e6
         share = interval([ratio * mb for ratio in ratios(line['rounds'], 'disk')])
-        return [f'`{policy}`', f'PUT {SIZES[size][0]}', number(rate(line, 'ringstack', 'disk') * mb),
-                number(rate(line, 'disk', 'disk')), '{:.0%} ({:.0%} to {:.0%})'.format(*share),
+        return [f'`{policy}`', f'PUT {SIZES[size][0]}', number(rate(line, 'ringstack') * mb),
+                number(rate(line, 'disk')), '{:.0%} ({:.0%} to {:.0%})'.format(*share),
                 judged(f'{DISK_SHARE_GOAL:.0%}', share[0] >= DISK_SHARE_GOAL)]
     return table(['Policy', 'Request', 'MB/s written', "fio's MB/s", "Share of fio's rate (interval)", 'Goal'],
                  [row(peer, policy, size) for peer, (_, policy) in PEERS.items() for size in ('1m', '16m')])
@@ -197,8 +195,8 @@ def stream_table(results):
     # The disk's rate varies, and a slow moment must not lower the goal.
     disk = results.one('limits')['disk_read_mb_s']
     with contextlib.suppress(Missing):
-        disk = max(disk, rate(results.one('block', case=['read', '1m', 8]), 'disk', 'disk') * SIZES['1m'][1] / 1e6)
-    met = multiple(get, 'minio') >= LARGE_GET_GOAL or rate(get, 'ringstack', 'minio') >= DISK_SHARE_GOAL * disk
+        disk = max(disk, rate(results.one('block', case=['read', '1m', 8]), 'disk') * SIZES['1m'][1] / 1e6)
+    met = multiple(get, 'minio') >= LARGE_GET_GOAL or rate(get, 'ringstack') >= DISK_SHARE_GOAL * disk
     goal = judged(f'{LARGE_GET_GOAL}, or {DISK_SHARE_GOAL:.0%} of the disk at {disk:.0f} MB/s', met)
     return table(['Request', 'Ringstack', 'MinIO', 'Multiple (interval)', *DETAILS, 'Goal'],
                  [[*object_cells('minio', put), ''], [*object_cells('minio', get), goal]])
@@ -217,7 +215,7 @@ def hard_disk_table(results):
 def block_table(results):
     def row(case):
         line, goal = results.one('block', case=list(case)), NBD_TIME_GOALS.get(case)
-        return [*(number(rate(line, name, 'ceph')) for name in ('ringstack', 'ceph', 'nbd', 'disk')),
+        return [*(number(rate(line, name)) for name in ('ringstack', 'ceph', 'nbd', 'disk')),
                 with_interval(ratios(line['rounds'], 'ceph')),
                 with_interval([1 / ratio for ratio in ratios(line['rounds'], 'nbd')]), *details(line, 'ceph', 'nbd'),
                 judged(goal, 1 / multiple(line, 'nbd') <= goal) if goal else '']
@@ -228,7 +226,7 @@ def block_table(results):
 
 def postgres_table(results):
     def row(line):
-        return [str(line['clients']), *(number(rate(line, name, 'ceph')) for name in ('ringstack', 'ceph', 'nbd')),
+        return [str(line['clients']), *(number(rate(line, name)) for name in ('ringstack', 'ceph', 'nbd')),
                 *(with_interval(ratios(line['rounds'], over)) for over in ('ceph', 'nbd')),
                 *details(line, 'ceph', 'nbd')]
     return table(['Clients', 'Ringstack', 'Ceph RBD', 'A file', "Multiple of Ceph's rate (interval)",
@@ -364,7 +362,7 @@ def bucket_table(results):
 
 def queue_table(results):
     return table(['Objects deleted before', 'Ringstack', 'MinIO', 'Multiple (interval)', 'Rows read'],
-                 [[f'{line["deleted"]:,}', *(number(rate(line, name, 'minio')) for name in ('ringstack', 'minio')),
+                 [[f'{line["deleted"]:,}', *(number(rate(line, name)) for name in ('ringstack', 'minio')),
                    with_interval(ratios(line['rounds'], 'minio')), f'{line["rows"]:,}']
                   for line in results.all('queue', 2)])
 
