@@ -184,6 +184,14 @@ WAITS static int probe(struct page *page, struct batch *batch)
 
 WAITS static int add_blob(struct page *page, struct batch *batch, uint32_t row, const Rs__Extent *extent)
 {
+    if (blob_is_span(extent)) {
+        Rs__Extent *blob = arena_new(&batch->arena, Rs__Extent);
+        int rc = blob ? blob_of_span(extent, blob) : -ENOMEM;
+
+        if (rc)
+            return rc;
+        extent = blob;
+    }
     batch->extent[batch->extents] = extent;
     batch->row_of[batch->extents++] = row;
     return batch->extents == MEND_BATCH ? probe(page, batch) : 0;

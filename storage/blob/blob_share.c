@@ -30,42 +30,68 @@ uint8_t blob_share_replicas(const Rs__Extent *extent)
 }
 
 /* The first AT_FIRST_BLOB bytes. The rows of a group count as one owner. */
-static void put_prefix(uint8_t *name, struct slice owner)
+static void put_prefix(uint8_t *name, struct slice key)
 {
     size_t group = ROW_GROUP_PREFIX.size + GROUP_ID_BYTES;
     XXH128_canonical_t hash;
 
-    if (slice_starts(owner, ROW_GROUP_PREFIX) && owner.size > group)
-        owner.size = group;
-    XXH128_canonicalFromHash(&hash, XXH3_128bits(owner.data, owner.size));
+    if (slice_starts(key, ROW_GROUP_PREFIX) && key.size > group)
+        key.size = group;
+    XXH128_canonicalFromHash(&hash, XXH3_128bits(key.data, key.size));
     memcpy(name, SHARE_PREFIX.data, AT_HASH);
     memcpy(name + AT_HASH, hash.digest, sizeof hash.digest);
 }
 
+/* An owner without a name gives the blob's own share row. */
 static struct slice name_of(const struct blob_share_owner *owner, const Rs__Extent *first,
                             struct arena *arena)
 {
     uint8_t *name = arena_alloc(arena, AT_OWNER + owner->name.size);
 
-    assert(first->blob.len == BLOB_ID_BYTES && owner->name.size > 0);
+    assert(first->blob.len == BLOB_ID_BYTES);
     if (!name)
         return SLICE_NONE;
-    put_prefix(name, owner->name);
+    put_prefix(name, owner->name.size ? owner->name : pb_slice(first->blob));
     memcpy(name + AT_FIRST_BLOB, first->blob.data, BLOB_ID_BYTES);
     memcpy(name + AT_SHARD, owner->shard, SHARD_ID_BYTES);
     name[AT_REPLICAS] = owner->replicas;
-    memcpy(name + AT_OWNER, owner->name.data, owner->name.size);
+    slice_put(name + AT_OWNER, owner->name);
     return slice_of(name, AT_OWNER + owner->name.size);
 }
 
 bool blob_share_parse(struct slice row, struct blob_share_owner *ret_owner)
 {
-    if (!slice_starts(row, SHARE_PREFIX) || row.size <= AT_OWNER)
+    if (!slice_starts(row, SHARE_PREFIX) || row.size < AT_OWNER)
         return false;
     memcpy(ret_owner->shard, row.data + AT_SHARD, SHARD_ID_BYTES);
     ret_owner->replicas = row.data[AT_REPLICAS];
     ret_owner->name = slice_from(row, AT_OWNER);
     return true;
+}
+
+struct slice blob_share_written_for(const struct blob_share_owner *owner, const Rs__Extent *extent,
+                                    struct arena *arena)
+{
+    size_t size = owner->name.size + extent->owner_suffix.len;
+    uint8_t *name = arena_alloc(arena, size);
+
+    if (!name)
+        return SLICE_NONE;
+    slice_put(slice_put(name, owner->name), pb_slice(extent->owner_suffix));
+    return slice_of(name, size);
+}
+
+int blob_of_span(const Rs__Extent *span, Rs__Extent *ret_blob)
+{
+    if (span->share.len != AT_OWNER || span->offset > span->blob_size ||
+        span->size > span->blob_size - span->offset)
+        return -E_CORRUPT;
+    *ret_blob = *span;
+    ret_blob->blob = pb_data(slice_of(span->share.data + AT_FIRST_BLOB, BLOB_ID_BYTES));
+    ret_blob->size = span->blob_size;
+    ret_blob->share = ret_blob->owner_suffix = pb_data(SLICE_NONE);
+    ret_blob->blob_size = ret_blob->offset = 0;
+    return 0;
 }
 
 static struct shard shard_of(const struct ring *ring, const uint8_t *name)
@@ -231,6 +257,46 @@ WAITS int blob_share_join_beside(struct row_client *rows, const struct ring *rin
                  deadline);
 }
 
+/* Every span repeats the name of the blob's share row. To keep that short, the extent has all of the owner's name. */
+WAITS static int join_blob(struct row_client *rows, const struct ring *ring, struct blob_holder *holder,
+                           const struct blob_share_owner *owner, const Rs__Extent *extent, int64_t deadline,
+                           struct arena *arena)
+{
+    struct blob_share_owner nameless = *owner;
+    Rs__Extent blob = *extent, *list = &blob;
+
+    assert(owner->name.size + extent->owner_suffix.len > 0);
+    nameless.name = SLICE("");
+    blob.owner_suffix = pb_data(blob_share_written_for(owner, extent, arena));
+    if (!blob.owner_suffix.data)
+        return -ENOMEM;
+    return blob_share_join(rows, ring, holder, &nameless, &(struct blob_share){.extents = &list, .count = 1},
+                           deadline, arena);
+}
+
+WAITS int blob_share_join_span(struct row_client *rows, const struct ring *ring, struct blob_holder *holder,
+                               const struct blob_share_owner *owner, const Rs__Extent *extent,
+                               uint64_t offset, uint64_t size, int64_t deadline, struct arena *arena)
+{
+    const Rs__Extent *kept = record_copy(arena, &extent->base);
+    Rs__Extent *span = &holder->extent;
+
+    assert(size > 0 && offset + size <= extent->size);
+    if (!kept)
+        return -ENOMEM;
+    int rc = blob_is_span(extent) ? blob_share_join_beside(rows, ring, holder, extent, deadline, arena)
+                                  : join_blob(rows, ring, holder, owner, extent, deadline, arena);
+    if (rc)
+        return rc;
+    span->blob_size = blob_is_span(extent) ? extent->blob_size : extent->size;
+    span->offset = extent->offset + offset;
+    span->size = size;
+    span->unit = kept->unit;
+    span->devices = kept->devices;
+    span->n_devices = kept->n_devices;
+    return 0;
+}
+
 WAITS int blob_share_leave(struct row_client *rows, const struct ring *ring, struct slice share_name,
                            struct slice token, int64_t deadline)
 {
@@ -272,28 +338,39 @@ static const Rs__RowValue *page_find(const struct row_page *page, struct slice b
     return NULL;
 }
 
-struct shard blob_share_range(const struct ring *ring, struct slice owner,
+struct shard blob_share_range(const struct ring *ring, struct slice key,
                               uint8_t ret_prefix[BLOB_SHARE_PREFIX_BYTES])
 {
     static_assert((int)BLOB_SHARE_PREFIX_BYTES == (int)AT_FIRST_BLOB,
                   "the prefix ends with the owner's hash");
-    put_prefix(ret_prefix, owner);
+    put_prefix(ret_prefix, key);
     return shard_of(ring, ret_prefix);
 }
 
-static int first_holder(const Rs__RowValue *value, struct arena *arena, uint8_t ret_shard[SHARD_ID_BYTES])
+struct first_holder {
+    uint8_t token[BLOB_ID_BYTES], shard[SHARD_ID_BYTES], name[ROW_NAME_MAX];
+    size_t name_size;
+};
+
+static int first_holder(const Rs__RowValue *value, struct arena *arena, struct first_holder *ret)
 {
     const Rs__BlobShare *share = record_unpack(arena, &rs__blob_share__descriptor, pb_slice(value->meta));
+    const Rs__BlobHolder *first = share && share->n_holders ? share->holders[0] : NULL;
 
-    if (!share || share->n_holders == 0 || share->holders[0]->shard.len != SHARD_ID_BYTES)
+    if (!first || first->token.len != BLOB_ID_BYTES || first->shard.len != SHARD_ID_BYTES ||
+        first->name.len > ROW_NAME_MAX)
         return -E_CORRUPT;
-    memcpy(ret_shard, share->holders[0]->shard.data, SHARD_ID_BYTES);
+    memcpy(ret->token, first->token.data, BLOB_ID_BYTES);
+    memcpy(ret->shard, first->shard.data, SHARD_ID_BYTES);
+    slice_put(ret->name, pb_slice(first->name));
+    ret->name_size = first->name.len;
     return 0;
 }
 
 /* 'ret_holder' may be NULL. */
-WAITS static int find_share(struct row_client *rows, const struct ring *ring, struct slice owner,
-                            struct slice blob, int64_t deadline, bool *ret_shared, uint8_t *ret_holder)
+WAITS static int find_under(struct row_client *rows, const struct ring *ring, struct slice key,
+                            struct slice blob, int64_t deadline, bool *ret_shared,
+                            struct first_holder *ret_holder)
 {
     uint8_t prefix[AT_FIRST_BLOB] = {0}, after[ROW_NAME_MAX];
     struct row_range range = {
@@ -302,7 +379,7 @@ WAITS static int find_share(struct row_client *rows, const struct ring *ring, st
     struct arena arena;
     int rc = 0;
 
-    struct shard shard = blob_share_range(ring, owner, prefix);
+    struct shard shard = blob_share_range(ring, key, prefix);
     *ret_shared = false;
     arena_init(&arena, (size_t)PAGE_ROWS * 8 * ROW_META_MAX);
     while (page.more && !*ret_shared) {
@@ -321,6 +398,16 @@ WAITS static int find_share(struct row_client *rows, const struct ring *ring, st
     return rc;
 }
 
+/* A span may be taken from a copy, whose share row goes afterwards. So the blob's own row is asked last. */
+WAITS static int find_share(struct row_client *rows, const struct ring *ring, struct slice owner,
+                            struct slice blob, int64_t deadline, bool *ret_shared,
+                            struct first_holder *ret_holder)
+{
+    int rc = find_under(rows, ring, owner, blob, deadline, ret_shared, ret_holder);
+
+    return rc || *ret_shared ? rc : find_under(rows, ring, blob, blob, deadline, ret_shared, ret_holder);
+}
+
 WAITS int blob_is_shared(struct row_client *rows, const struct ring *ring, struct slice owner,
                          struct slice blob, int64_t deadline, bool *ret_shared)
 {
@@ -330,8 +417,16 @@ WAITS int blob_is_shared(struct row_client *rows, const struct ring *ring, struc
 WAITS int blob_share_holder(struct row_client *rows, const struct ring *ring, struct slice owner,
                             struct slice blob, int64_t deadline, uint8_t ret_shard[SHARD_ID_BYTES])
 {
-    bool shared;
-    int rc = find_share(rows, ring, owner, blob, deadline, &shared, ret_shard);
+    struct first_holder holder, keeper;
+    bool shared, kept = false;
+    int rc = find_share(rows, ring, owner, blob, deadline, &shared, &holder);
 
-    return rc || shared ? rc : -ENOENT;
+    if (rc || !shared)
+        return rc ? rc : -ENOENT;
+    struct slice row = slice_of(holder.name, holder.name_size);
+    if (slice_starts(row, ROW_GROUP_PREFIX)) /* A span, which may outlive its part. */
+        rc = find_under(rows, ring, row, slice_of(holder.token, BLOB_ID_BYTES), deadline, &kept, &keeper);
+    if (rc == 0)
+        memcpy(ret_shard, kept ? keeper.shard : holder.shard, SHARD_ID_BYTES);
+    return rc;
 }

@@ -3,7 +3,7 @@
  * An entry is judged by linearizable reads, each begun after the one before has ended:
  *
  *   its row, which must show the fence -> the row that the blob was written for -> that row's heirs
- *     -> what a cut keeps of those two -> shares
+ *     -> what a cut keeps of those two -> the shares of that row -> the blob's own share
  *
  * A batch takes these steps together. Entries that a step leaves undecided, groups and shares are judged one by
  * one, by the same rules. */
@@ -108,17 +108,12 @@ static int follow_share(struct gc *gc, const Rs__Extent *extent, struct arena *a
                         struct slice *io_name)
 {
     struct blob_share_owner owner;
-    uint8_t *name;
 
     if (!blob_share_parse(*io_name, &owner))
         return 0;
-    name = arena_alloc(arena, owner.name.size + extent->owner_suffix.len);
-    if (!name)
+    *io_name = blob_share_written_for(&owner, extent, arena);
+    if (!io_name->data)
         return -ENOMEM;
-    memcpy(name, owner.name.data, owner.name.size);
-    if (extent->owner_suffix.len)
-        memcpy(name + owner.name.size, extent->owner_suffix.data, extent->owner_suffix.len);
-    *io_name = slice_of(name, owner.name.size + extent->owner_suffix.len);
     return gc_shard(gc, owner.shard, owner.replicas, io_shard) ? 0 : -EAGAIN;
 }
 
@@ -132,8 +127,8 @@ WAITS static int in_use(struct gc *gc, struct shard shard, struct slice name, co
     *ret_used = false;
     if (rc == 0 && !(mutant(MUTANT_SHARE_OWNER_IGNORED) && name.data != entry_name))
         rc = still_named(gc, &shard, name, extent, arena, ret_used);
-    if (rc || *ret_used || extent->group || extent->share.len || extent->own ||
-        mutant(MUTANT_SHARE_COLLECTED))
+    bool shareable = !extent->group && !extent->own && (!extent->share.len || blob_is_span(extent));
+    if (rc || *ret_used || !shareable || mutant(MUTANT_SHARE_COLLECTED))
         return rc;
     return gc_blob_shared(gc, gc->o.owner ? gc->o.owner(gc->o.ctx, name) : name, extent, ret_used);
 }
@@ -237,7 +232,7 @@ WAITS static int read_promises(struct batch *b)
     return rc ? rc : row_heads_scan_ranges(device->kv, ranges, count, note_promise);
 }
 
-enum step { OWN_ROW, OWNER_ROW, HEIRS, KEPT_OWNER, KEPT_HEIRS, SHARES };
+enum step { OWN_ROW, OWNER_ROW, HEIRS, KEPT_OWNER, KEPT_HEIRS, OWNER_SHARES, BLOB_SHARE };
 
 /* The steps before have brought the client's map up to date, so a shard usually costs no call. */
 WAITS static void find_cuts(struct batch *b)
@@ -297,9 +292,10 @@ static bool make_probe(struct batch *b, const struct entry *e, enum step step, s
     case KEPT_OWNER:
     case KEPT_HEIRS:
         return make_kept_probe(b, e, step == KEPT_HEIRS, probe);
-    case SHARES:
+    case OWNER_SHARES:
+    case BLOB_SHARE:
         if (gc_shard(b->gc, e->item->shard, blob_share_replicas(e->extent), &shares)) {
-            probe->shard = blob_share_range(shares.ring, e->owner, prefix);
+            probe->shard = blob_share_range(shares.ring, step == BLOB_SHARE ? probe->blob : e->owner, prefix);
             probe->name = arena_dup(&b->arena, slice_of(prefix, BLOB_SHARE_PREFIX_BYTES));
         }
         return !e->extent->own && !mutant(MUTANT_SHARE_COLLECTED);
@@ -332,7 +328,7 @@ WAITS static void judge_in_bulk(struct batch *b)
 {
     int rc = read_promises(b);
 
-    for (enum step step = OWN_ROW; rc == 0 && step <= SHARES; step++)
+    for (enum step step = OWN_ROW; rc == 0 && step <= BLOB_SHARE; step++)
         take_step(b, step);
     for (struct entry *e = b->entry; e < b->entry + b->count; e++)
         if (e->verdict == OPEN)
