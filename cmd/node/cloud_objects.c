@@ -7,6 +7,7 @@
 #include "admin/activity/activity.h"
 #include "admin/policies/growth.h"
 #include "base/http/admission.h"
+#include "cluster/version.h"
 #include "cmd/node/cloud_aws.h"
 #include "cmd/node/cloud_events.h"
 #include "cmd/node/assembly.h"
@@ -17,6 +18,11 @@
 #include "proxy/s3/log_work.h"
 #include "proxy/s3/notifier.h"
 #include "proxy/swift/swift.h"
+
+static bool all_upgraded(void *cloud)
+{
+    return cluster_at_least(cloud, RELEASE_0_6);
+}
 
 static int start_service(struct cloud_loop *loop, void *err)
 {
@@ -33,6 +39,8 @@ static int start_service(struct cloud_loop *loop, void *err)
                                              .class_count = plan->class_count,
                                              .index_ring = cloud_loop_index_ring,
                                              .index_ring_ctx = loop,
+                                             .all_upgraded = all_upgraded,
+                                             .all_upgraded_ctx = cloud,
                                              .events = loop->events,
                                              .first = cloud->loop[0].objects,
                                              .keys = cloud->services->object_keys};

@@ -2,8 +2,8 @@
  *
  * They are inline, or blobs that the row names, or, of a multipart object, blobs that its part table names (and the rows
  * of its group own). The table is loaded once; the extents of all parts make one sequence, so that no gap arises between
- * parts. A blob reader gets a window of it, which begins at the extent of the next byte. Encrypted bytes go on to
- * unseal.c, which says which stored bytes a range needs. */
+ * parts. A blob reader gets a window of it, which begins at the extent of the next byte, and ends where a span skips
+ * bytes of a blob. Encrypted bytes go on to unseal.c, which says which stored bytes a range needs. */
 #include <stdlib.h>
 
 #include "base/budget.h"
@@ -100,6 +100,14 @@ int object_parts(struct object_service *s, const struct object *o, int64_t deadl
 
 /* --- Streaming. --- */
 
+/* A blob reader goes on from the end of one blob to the start of the next. */
+static bool follows_on(const struct object_body *body, size_t at)
+{
+    const Rs__Extent *before = body->extents[at - 1];
+
+    return before->offset + before->size == body->blobs[at - 1]->size && body->extents[at]->offset == 0;
+}
+
 /* Opens a reader for the next window of extents. */
 WAITS static int body_renew(struct object_body *body, struct error *err)
 {
@@ -111,16 +119,19 @@ WAITS static int body_renew(struct object_body *body, struct error *err)
         body->reader = blob_reader_free(body->reader);
     while (first < body->extent_count && start + body->extents[first]->size <= body->at)
         start += body->extents[first++]->size;
-    for (end = start; first + count < body->extent_count && count < BODY_WINDOW && end < body->end; count++)
+    for (end = start; first + count < body->extent_count && count < BODY_WINDOW && end < body->end; count++) {
+        if (count > 0 && !follows_on(body, first + count))
+            break;
         end += body->extents[first + count]->size;
+    }
     if (end > body->end)
         end = body->end;
     if (end <= body->at)
         return error_set(err, -E_CORRUPT, "the object's blobs end before it does");
     body->window_end = end;
     task_set_flow(flow_of_request(task_flow(), end - body->at));
-    int rc = blob_reader_new(s->options.blobs, body->extents + first, count, body->at - start, end - body->at,
-                             body->deadline, &body->reader, err);
+    int rc = blob_reader_new(s->options.blobs, body->blobs + first, count, body->extents[first]->offset + body->at - start,
+                             end - body->at, body->deadline, &body->reader, err);
     if (rc == 0 && body->object && body->object->cacheable && body->object->size <= BODY_CACHED_MAX)
         blob_reader_use_cache(body->reader);
     return rc;
@@ -137,7 +148,45 @@ static void pin(struct object_body *body)
     for (end = start; first + count < body->extent_count && end < body->end; count++)
         end += body->extents[first + count]->size;
     if (!mutant(MUTANT_READ_UNPINNED))
-        blob_pin(body->service->options.blobs, &body->pin, body->extents + first, count);
+        blob_pin(body->service->options.blobs, &body->pin, body->blobs + first, count);
+}
+
+static int resolve_spans(struct object_body *body)
+{
+    Rs__Extent **merged = NULL;
+    size_t       plain = 0;
+
+    body->blobs = body->extents;
+    while (plain < body->extent_count && !blob_is_span(body->extents[plain]))
+        plain++;
+    if (plain == body->extent_count)
+        return 0;
+    int rc = share_merge_spans(body->extents, body->extent_count, &body->table, &merged, &body->extent_count);
+    if (rc)
+        return rc;
+    Rs__Extent **blobs = arena_array(&body->table, Rs__Extent *, body->extent_count);
+    if (!blobs)
+        return -ENOMEM;
+    for (size_t i = 0; rc == 0 && i < body->extent_count; i++) {
+        blobs[i] = merged[i];
+        if (!blob_is_span(merged[i]))
+            continue;
+        blobs[i] = arena_new(&body->table, Rs__Extent);
+        rc = blobs[i] ? blob_of_span(merged[i], blobs[i]) : -ENOMEM;
+    }
+    body->extents = merged;
+    body->blobs = blobs;
+    return rc;
+}
+
+WAITS static int begin_reading(struct object_body *body, struct error *err)
+{
+    int rc = resolve_spans(body);
+
+    if (rc)
+        return error_set(err, rc, "the blobs that the object's parts share: %s", error_text(rc));
+    pin(body);
+    return body_renew(body, err);
 }
 
 WAITS static int open_shared(struct object_body *body, struct error *err)
@@ -145,7 +194,6 @@ WAITS static int open_shared(struct object_body *body, struct error *err)
     struct blob_share share;
     int               rc;
 
-    arena_init(&body->table, BODY_TABLE_ARENA);
     rc = share_read(body->service, body->extents[0], body->deadline, &body->table, &share, err);
     if (rc)
         return rc;
@@ -161,7 +209,6 @@ WAITS static int open_parts(struct object_body *body, Rs__PartTable **ret_table,
     size_t         count = 0;
     int            rc;
 
-    arena_init(&body->table, BODY_TABLE_ARENA);
     rc = object_parts(body->service, body->object, body->deadline, &body->table, &table, err);
     if (rc)
         return rc;
@@ -203,6 +250,7 @@ WAITS static int body_open(struct object_service *s, const struct object *o, uin
         return error_set(err, -ERANGE, "the range passes the object's end");
     if (size == 0)
         return 0;
+    arena_init(&body->table, BODY_TABLE_ARENA);
     body->service = s;
     body->object = o;
     body->deadline = deadline;
@@ -222,8 +270,7 @@ WAITS static int body_open(struct object_service *s, const struct object *o, uin
         return error_set(err, -E_OVERLOAD, "too many transfers are in progress");
     body->at = offset;
     body->end = offset + size;
-    pin(body);
-    return body_renew(body, err);
+    return begin_reading(body, err);
 }
 
 int object_body_open(struct object_service *s, const struct object *o, uint64_t offset, uint64_t size,
@@ -241,12 +288,10 @@ WAITS int body_open_stored(struct object_service *s, Rs__Extent *const *extents,
 {
     *body = (struct object_body) { .service = s, .deadline = deadline, .extents = extents, .extent_count = count, .at = offset,
                                    .end = offset + size };
-    int rc = count && extents[0]->share.len ? open_shared(body, err) : 0;
+    arena_init(&body->table, BODY_TABLE_ARENA);
+    int rc = count && extent_is_copy(extents[0]) ? open_shared(body, err) : 0;
 
-    if (rc || size == 0)
-        return rc;
-    pin(body);
-    return body_renew(body, err);
+    return rc || size == 0 ? rc : begin_reading(body, err);
 }
 
 /* The next stored bytes. */

@@ -74,6 +74,8 @@ struct object_service_options {
     uint64_t           part_size_min;        /* 0: PART_SIZE_MIN. The simulator's are small. */
     struct event_queues *events;         /* event.h; borrowed. NULL: changes raise no events. */
     uint64_t           share_size_min;       /* 0: SHARE_SIZE_MIN. */
+    bool (*all_upgraded)(void *ctx);     /* Does every node run release 0.6 or later? NULL: yes. */
+    void              *all_upgraded_ctx;
 };
 /* -EINVAL: no policies. -ENOMEM. */
 int object_service_new(const struct object_service_options *options, struct object_service **ret_service,
@@ -277,6 +279,7 @@ struct object_body {
     struct buf_part        part;
     struct arena           table;      /* Of a multipart object: its part table. */
     Rs__Extent *const     *extents;
+    Rs__Extent *const     *blobs;      /* For each extent, itself or the blob that it is a span of. */
     size_t                 extent_count;
     struct blob_pin        pin;
 };
@@ -393,6 +396,10 @@ WAITS int upload_read(struct object_service *service, struct container *containe
 WAITS int upload_put_new(struct object_service *service, struct container *container, const struct upload_row *upload,
                          uint32_t number, uint64_t size, int64_t deadline, struct arena *arena,
                          struct object_put **ret_put, struct error *err);
+/* As object_put_share(), for a part that is the announced bytes of 'source' from 'offset' on. Reads them unless their digests are stored.
+ * -EXDEV: it can't, so send the bytes. */
+WAITS int upload_put_share(struct object_put *put, const struct container *from, struct slice name, const struct object *source,
+                           uint64_t offset, struct error *err);
 WAITS int upload_put_commit(struct object_put *put, struct container *container, Rs__Part *part, int64_t deadline,
                             struct error *err);
 /* The newest of each number, ascending, from 'after' (exclusive). */

@@ -197,12 +197,12 @@ int object_put_room(struct object_put *put, uint8_t **ret_data, size_t *ret_capa
     return 0;
 }
 
-/* The buffer's bytes go to the hasher and the devices. */
+/* The buffer's bytes go to the hasher, and to the devices unless they are shared. */
 WAITS static int put_flush(struct object_put *put, struct error *err)
 {
     int rc;
 
-    if (!put->writer) {
+    if (!put->writer && !put->share) {
         rc = blob_writer_new(put->service->options.blobs, policy_current(put->policy), &put->held.shard, put->name,
                              put->deadline, &put->writer, err);
         if (rc)
@@ -212,7 +212,7 @@ WAITS static int put_flush(struct object_put *put, struct error *err)
     rc = hasher_add(&put->hasher, put->buf, put->filled, true, put->deadline, err);
     if (rc == 0 && put->seal)
         rc = seal_add(put->seal, put->writer, put->buf, put->filled, err);
-    else if (rc == 0)
+    else if (rc == 0 && !put->share)
         rc = blob_write(put->writer, put->buf, 0, put->filled, err);
     put->buf = buf_unref(put->buf);
     put->filled = 0;
@@ -273,7 +273,9 @@ int object_put_end(struct object_put *put, struct error *err)
 {
     int rc = 0;
 
-    if (put->writer || stored_size(put) > ROW_INLINE_MAX || (put->never_inline && put->size > 0)) {
+    if (put->share) {
+        rc = put->filled > 0 ? put_flush(put, err) : 0;
+    } else if (put->writer || stored_size(put) > ROW_INLINE_MAX || (put->never_inline && put->size > 0)) {
         if (put->filled > 0)
             rc = put_flush(put, err);
         if (rc == 0 && put->seal)
@@ -290,6 +292,21 @@ int object_put_end(struct object_put *put, struct error *err)
     if (rc == 0)
         fsm_move(&put->fsm, PUT_COMPLETE);
     return rc;
+}
+
+WAITS int put_pour(struct object_put *put, struct object_body *body, uint64_t size, struct error *err)
+{
+    struct slice bytes = SLICE_NONE;
+    int          rc = 0;
+
+    for (uint64_t left = size; rc == 0 && left > 0; left -= bytes.size) {
+        rc = object_body_next(body, &bytes, err);
+        if (rc == 0 && bytes.size == 0)
+            rc = error_set(err, -E_CORRUPT, "the upload's stored bytes end early");
+        if (rc == 0)
+            rc = object_put_bytes(put, bytes, err);
+    }
+    return rc ? rc : object_put_end(put, err);
 }
 
 uint64_t object_put_size(const struct object_put *put)
@@ -316,6 +333,8 @@ int object_put_checksum(struct object_put *put, uint32_t checksum_kind, struct e
 
 struct slice object_put_checksum_value(const struct object_put *put)
 {
+    if (put->share && put->share->checksum.size)
+        return put->share->checksum;
     return hasher_checksum_value(&put->hasher);
 }
 

@@ -30,18 +30,12 @@ bool object_put_outdated(const struct object_put *put, const struct container *n
 WAITS static int pour(const struct object *from, struct object_put *to, struct error *err)
 {
     struct object_body body = {0};
-    struct slice bytes = SLICE_NONE;
     int rc = object_body_open(to->service, from, 0, from->size, to->deadline, &body, err);
 
-    for (uint64_t left = from->size; rc == 0 && left > 0; left -= bytes.size) {
-        rc = object_body_next(&body, &bytes, err);
-        if (rc == 0 && bytes.size == 0)
-            rc = error_set(err, -E_CORRUPT, "the upload's stored bytes end early");
-        if (rc == 0)
-            rc = object_put_bytes(to, bytes, err);
-    }
+    if (rc == 0)
+        rc = put_pour(to, &body, from->size, err);
     object_body_close(&body);
-    return rc ? rc : object_put_end(to, err);
+    return rc;
 }
 
 /* Reads the put as the object that its commit would have made. */

@@ -52,6 +52,8 @@ WAITS int put_quota(struct object_service *s, struct container *c, uint64_t anno
                     uint64_t *ret_room, struct error *err);
 /* Sets all that describes the bytes of a put that has ended. */
 void put_describe_bytes(const struct object_put *put, Rs__RowValue *value, Rs__ObjectMeta *meta);
+/* Gives the put the first 'size' bytes of a body that is open, and ends it. */
+WAITS int put_pour(struct object_put *put, struct object_body *body, uint64_t size, struct error *err);
 /* Passes on the result of a commit. If its blobs may never be proposed again (row_loss.h), it copies them first. */
 WAITS int put_renew_stranded(struct object_put *put, int result, struct error *err);
 /* As object_put_new(), for any row. */

@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/counter.h"
 #include "proxy/object/put_private.h"
+#include "proxy/object/share.h"
 
 COUNTER(upload_part_late, "Parts that arrived after their upload was over and were removed again.");
 COUNTER(upload_part_uncounted, "Parts that are missing in their container's bytes, since too many came at once.");
@@ -274,6 +275,8 @@ int upload_put_commit(struct object_put *put, struct container *c, Rs__Part *par
         return rc;
     held.shard.loss = &put->loss;
     rc = upload_there(put, &held.shard, deadline, err);
+    if (rc == 0 && put->share)
+        put->share->maybe_committed = true;
     if (rc == 0)
         rc = part_write(s, &held.shard, put->name, part, put->extents, put->extent_count, deadline, put->arena, err);
     if (rc == 0) {

@@ -173,14 +173,23 @@ static int copy_range(struct s3_call *c, uint64_t size, uint64_t *ret_first, uin
     return 0;
 }
 
-WAITS static int copy_bytes(struct s3_call *c, struct part_put *p, struct s3_content *from, uint64_t first, uint64_t size)
+WAITS static int copy_bytes(struct s3_call *c, struct part_copy *copy, struct s3_copied *from, uint64_t first, uint64_t size)
 {
-    int rc = 0;
+    struct part_put *p = &copy->part;
+    int              rc = 0;
 
     p->kind = (enum checksum_kind)p->upload.upload->meta->checksum_kind;
     if (p->kind)
         rc = object_put_checksum(p->put, p->kind, &c->err);
-    return rc ? rc : s3_content_copy(from, first, size, p->put);
+    if (rc)
+        return rc;
+    if (from->content.manifest.kind == MANIFEST_NONE) {
+        http_begin_transfer(c->rq, size);   /* The range may have to be read for its digests. */
+        rc = upload_put_share(p->put, from->container, copy->source.key, &from->object, first, &c->err);
+        if (rc != -EXDEV)
+            return rc;
+    }
+    return s3_content_copy(&from->content, first, size, p->put);
 }
 
 static bool copy_head(struct s3_call *c, void *ctx)
@@ -209,7 +218,7 @@ WAITS static int copy_from(struct s3_call *c, struct container *container, struc
     if (rc)
         return rc;
     s3_keepalive_start(c, copy_head, &p->part);
-    return copy_bytes(c, &p->part, &from->content, first, size);
+    return copy_bytes(c, p, from, first, size);
 }
 
 WAITS static int copy_part_bytes(struct s3_call *c, struct container *container, struct part_copy *p)

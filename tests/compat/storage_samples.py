@@ -101,6 +101,21 @@ class StorageSamples:
         s3.delete_object(Bucket='copies', Key='deleted')
         self.read('aws', 's3', 'get_object', {'Bucket': 'copies', 'Key': 'parts', 'PartNumber': 2})
 
+    def copied_ranges(self):
+        """Spans in a part, and in the share row of a copy of that part's object. Their source is deleted."""
+        s3, at = self.probes.client('s3'), {'Bucket': 'ranges', 'Key': 'part'}
+        s3.create_bucket(Bucket='ranges')
+        s3.put_object(Bucket='ranges', Key='source', Body=content('ranges', 300000))
+        upload = s3.create_multipart_upload(**at)['UploadId']
+        part = s3.upload_part_copy(**at, UploadId=upload, PartNumber=1, CopySource='ranges/source',
+                                   CopySourceRange='bytes=1000-289999')['CopyPartResult']
+        s3.complete_multipart_upload(**at, UploadId=upload,
+                                     MultipartUpload={'Parts': [{'PartNumber': 1, 'ETag': part['ETag']}]})
+        s3.copy_object(Bucket='ranges', Key='copy', CopySource='ranges/part')
+        s3.delete_object(Bucket='ranges', Key='source')
+        for key in ('part', 'copy'):
+            self.read('aws', 's3', 'get_object', {'Bucket': 'ranges', 'Key': key})
+
     def encrypted_volumes(self):
         """Ciphertext does not compress, so the writes are small."""
         kind = self.volume_type('encrypted')

@@ -3,9 +3,11 @@
 and completions that are repeated."""
 import base64
 import hashlib
+import io
 import zlib
 
-from testkit.cloud import Cloud, Report, check, payload
+from boto3.s3.transfer import TransferConfig
+from testkit.cloud import Cloud, Report, check, counter, payload
 from testkit.s3_client import clients, fails, new_bucket
 
 MB = 1024 * 1024
@@ -153,6 +155,31 @@ def test_copy(s3):
     check(body(s3, other, 'copy') == data[:11 * MB + 1])
 
 
+def test_copy_shares(s3):
+    """As `aws s3 mv` does it: ranges of 8 MiB, several at once."""
+    old, new = new_bucket(s3), new_bucket(s3)
+    data = payload('shared', 21 * MB)
+    pieces = [data[at:at + 8 * MB] for at in range(0, len(data), 8 * MB)]
+    etag = '"%s-3"' % hashlib.md5(b''.join(hashlib.md5(piece).digest() for piece in pieces)).hexdigest()
+    sources = {'whole': 64 * MB, 'same': 8 * MB, 'smaller': 5 * MB}
+    for key, size in sources.items():
+        s3.upload_fileobj(io.BytesIO(data), old, key, Config=TransferConfig(size, multipart_chunksize=size))
+
+    def written(source, key, **extra):
+        before = counter(cloud, 'volume_bytes')
+        s3.copy({'Bucket': old, 'Key': source}, new, key, extra)
+        return counter(cloud, 'volume_bytes') - before
+
+    check(written('same', 'sealed', ServerSideEncryption='AES256') > len(data))
+    for key in sources:
+        size = written(key, key)
+        check(size < 4 * MB, (key, size))
+    for key in sources:
+        s3.delete_object(Bucket=old, Key=key)
+        check(s3.head_object(Bucket=new, Key=key)['ETag'] == etag, key)
+        check(body(s3, new, key) == data and body(s3, new, key, PartNumber=2) == pieces[1], key)
+
+
 def test_checksums(s3):
     bucket = new_bucket(s3)
     data = [payload('c1', 5 * MB), payload('c2', 77)]
@@ -212,7 +239,8 @@ def test_versions(s3):
     check(body(s3, bucket, 'v') == data[1])
 
 
-TESTS = [test_whole, test_refused, test_abort, test_listings, test_copy, test_checksums, test_conditions, test_versions]
+TESTS = [test_whole, test_refused, test_abort, test_listings, test_copy, test_copy_shares, test_checksums, test_conditions,
+         test_versions]
 
 if __name__ == '__main__':
     with Cloud() as cloud:
