@@ -41,7 +41,7 @@ static const char *const marks[] = {
     "sim_moves", "sim_moves_undone", "row_epoch_refused", "row_write_moved", "row_fill_rows", "row_fill_slow",
     "row_pieces_moves", "row_pieces_waited", "row_pieces_kept", "gc_pieces_joined",
     "row_collisions_applied", "row_collisions_lost", "row_turns_waited", "row_turns_skipped",
-    "object_copies_shared", "gc_holders_left", "gc_holders_orphaned", "gc_blobs_pinned",
+    "object_copies_shared", "sim_s3_copied_in_parts", "gc_holders_left", "gc_holders_orphaned", "gc_blobs_pinned",
     "row_shards_forgotten", "row_move_kept", "sim_class_rounds", "sim_class_borrowed",
     "mend_fragments_copied", "mend_fragments_rebuilt", "mend_fragments_dropped", "mend_drops_refused", "mend_blobs_failed",
     "mend_transfers_resumed", "mend_claims_refused", "mend_blobs_short", "mend_blobs_unnamed", "blob_chunks_quarantined", "sim_rings_changed", "sim_rings_settled", "sim_blobs_lost",

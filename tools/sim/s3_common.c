@@ -375,6 +375,10 @@ struct named {
 
 static void add_blob(struct named *n, const Rs__Extent *extent)
 {
+    Rs__Extent blob;
+
+    if (blob_is_span(extent) && blob_of_span(extent, &blob) == 0)
+        extent = &blob;
     if (extent->group || extent->blob.len != BLOB_ID_BYTES)
         return;
     if (n->count == n->capacity) {
@@ -403,7 +407,7 @@ static WAITS int add_rows(struct named *n, struct run *run, struct life *life, c
         for (size_t e = 0; rc == 0 && e < page.entries[i].value->n_extents; e++) {
             struct blob_share share = { .extents = page.entries[i].value->extents + e, .count = 1 };
 
-            if (share.extents[0]->share.len)
+            if (extent_is_copy(share.extents[0]))
                 rc = share_read(life->objects, share.extents[0], g.deadline, &g.arena, &share, NULL);
             for (size_t b = 0; rc == 0 && b < share.count; b++)
                 add_blob(n, share.extents[b]);

@@ -17,6 +17,7 @@ COUNTER(sim_s3_recompleted, "Simulator: completions that said again what another
 COUNTER(sim_s3_aborted, "Simulator: multipart uploads aborted.");
 COUNTER(sim_s3_uploads_listed, "Simulator: open uploads and their parts found in listings.");
 COUNTER(sim_s3_copied, "Simulator: copies of objects.");
+COUNTER(sim_s3_copied_in_parts, "Simulator: copies of objects that were made of ranges.");
 
 enum { UPLOADS_MAX = 400, PARTS_MAX = 4, RECENT = 6, SLOW_GET_S = 70 /* The body asks the drives anew by then. */ };
 
@@ -226,11 +227,11 @@ WAITS int s3_uploads_strays(struct run *run, struct life *life)
 
 /* --- Copies --- */
 
-static WAITS int copy_bytes(struct s3_going *g, const struct object *from, struct object_put *put)
+static WAITS int copy_bytes(struct s3_going *g, const struct object *from, uint64_t offset, uint64_t size, struct object_put *put)
 {
     struct object_body body = { 0 };
     struct slice       bytes = SLICE_NONE;
-    int rc = object_body_open(g->life->objects, from, 0, from->size, g->deadline, &body, NULL);
+    int rc = object_body_open(g->life->objects, from, offset, size, g->deadline, &body, NULL);
 
     while (rc == 0) {
         rc = object_body_next(&body, &bytes, NULL);
@@ -248,6 +249,58 @@ static WAITS void dawdle(struct s3_going *from, struct s3_going *to)
     if (rng_chance(run_rng(to->run), 1, 4))
         task_sleep((int64_t)rng_below(run_rng(to->run), 10000) * NS_PER_MS);
     from->deadline = to->deadline = env_now(&to->life->env.env) + S3_STEP_MS * NS_PER_MS;
+}
+
+static WAITS int copy_part(struct s3_going *g, struct s3_going *to, const uint8_t *id, const struct object *object,
+                           uint64_t offset, uint64_t size, struct complete_part *io_part)
+{
+    Rs__Part           part = RS__PART__INIT;
+    struct object_put *put = NULL;
+    struct upload_row  row;
+    int                rc = 0;
+
+    S3_AGAIN(to, rc, upload_read(to->life->objects, to->container, to->name, id, to->deadline, &to->arena, &row, NULL));
+    if (rc == 0)
+        rc = upload_put_new(to->life->objects, to->container, &row, io_part->number, size, to->deadline, &to->arena, &put, NULL);
+    if (rc == 0 && (rc = upload_put_share(put, g->container, g->name, object, offset, NULL)) == -EXDEV)
+        rc = copy_bytes(g, object, offset, size, put);
+    if (rc == 0) {
+        memcpy(io_part->etag, object_put_md5(put), 16);
+        dawdle(g, to);
+    }
+    S3_AGAIN(to, rc, upload_put_commit(put, to->container, &part, to->deadline, NULL));
+    object_put_free(put);
+    return rc;
+}
+
+/* Two ranges, as UploadPartCopy takes them. */
+static WAITS void copy_in_parts(struct s3_going *g, struct s3_going *to, uint32_t client, uint32_t key, uint64_t value,
+                                const struct object *object, Rs__ObjectMeta *meta)
+{
+    struct complete_part    parts[] = { { .number = 1 }, { .number = 2 } };
+    struct complete_request rq = { .parts = parts, .count = 2, .size = object->size };
+    uint64_t                cut = rng_between(run_rng(to->run), 1, object->size - 1);
+    Rs__Upload              upload = RS__UPLOAD__INIT;
+    uint8_t                 id[UPLOAD_ID_BYTES];
+    uint32_t                wrong = 0;
+    int                     rc = 0;
+
+    s3_value_of(to->values, value)->etag[0] = 0;   /* Other parts give another ETag. */
+    upload.meta = meta;
+    S3_AGAIN(to, rc, upload_create(to->life->objects, to->container, to->name, &upload, to->deadline, &to->arena, id, NULL));
+    if (rc)
+        return;
+    rc = copy_part(g, to, id, object, 0, cut, &parts[0]);
+    if (rc == 0)
+        rc = copy_part(g, to, id, object, cut, object->size - cut, &parts[1]);
+    if (rc && to->container)   /* It has none if it could not be opened again. */
+        (void)upload_abort(to->life->objects, to->container, to->name, id, to->deadline, NULL);
+    if (rc)
+        return;
+    uint32_t op = run_begin(to->run, client, key, HISTORY_WRITE, value, 0);
+    S3_AGAIN(to, rc, upload_complete(to->life->objects, to->container, to->name, id, &rq, to->deadline, &to->arena, NULL, &wrong, NULL));
+    run_end(to->run, op, rc == 0 ? HISTORY_OK : HISTORY_OPEN, 0, rc);
+    counter_add(sim_s3_copied_in_parts, rc == 0);
 }
 
 static WAITS void do_copy(struct run *run, struct life *life, uint32_t client, uint32_t from_key, uint32_t key)
@@ -269,14 +322,18 @@ static WAITS void do_copy(struct run *run, struct life *life, uint32_t client, u
     if (rc == 0 && from_id) {
         *s3_value_of(&u->values, id) = *s3_value_of(&u->values, from_id);
         dawdle(&g, &to);
-        S3_AGAIN(&to, rc, object_put_new(life->objects, to.container, to.name, object.size, to.deadline, &to.arena, &put, NULL));
         meta.storage_class = object.meta->storage_class;
         if (rc == 0 && object.meta->storage_class.len == 0 && rng_chance(run_rng(run), 3, 4))
             meta.storage_class = pb_data(slice_str(g.container->policy->name));
+    }
+    if (rc == 0 && from_id && object.size > 1 && rng_chance(run_rng(run), 1, 3)) {
+        copy_in_parts(&g, &to, client, key, id, &object, &meta);
+    } else if (rc == 0 && from_id) {
+        S3_AGAIN(&to, rc, object_put_new(life->objects, to.container, to.name, object.size, to.deadline, &to.arena, &put, NULL));
         if (rc == 0)
             rc = object_put_class(put, pb_slice(meta.storage_class), NULL);
         if (rc == 0 && !object_put_share(put, g.container, g.name, &object))
-            rc = copy_bytes(&g, &object, put);
+            rc = copy_bytes(&g, &object, 0, object.size, put);
         if (rc == 0) {
             dawdle(&g, &to);
             op = run_begin(run, client, key, HISTORY_WRITE, id, 0);
