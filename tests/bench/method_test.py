@@ -13,6 +13,8 @@ from unittest import mock
 
 import counters
 import method
+import object_load
+import systems
 import tables
 import verdict
 from testkit.cloud import Report, check
@@ -123,6 +125,27 @@ def test_fixed_plan():
         turn, plan = mock.Mock(return_value={'key': {'rate': 1, **COSTS}}), method.fixed_plan(4)
         method.alternate(names, turn, plan)
         check(turn.call_count == len(names) * method.count_rounds(names, plan), names)
+
+
+def test_new_buckets():
+    """a release's counted turns each have a new bucket, and all turns that give rates share one, as a peer's do"""
+    class Store(systems.System):
+        port, key, secret, ca, pids = 1, '', '', None, list
+
+        def __init__(self):
+            self.urls = set()
+
+        def run(self, *options):
+            self.urls |= {word for word in self.command(*options) if word.startswith('--url')}
+            return {'rate': 1, 'ops': 1, 'next': 1, **COSTS}
+
+    stores = object_load.Stores(dict.fromkeys([*method.RELEASES, 'peer']))
+    stores.systems = {name: Store() for name in stores.starts}
+    counted = mock.Mock(side_effect=lambda _, load: load())
+    with mock.patch.multiple(method, timed=counted.side_effect, counted=counted):
+        with mock.patch.object(object_load, 'counted', counted):
+            list(object_load.fresh_rows(stores, '4k', method.fixed_plan(4), drop=False))
+    check([len(store.urls) for store in stores.systems.values()] == [5, 5, 1])
 
 
 def test_plan():

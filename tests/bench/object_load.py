@@ -6,7 +6,8 @@ import subprocess
 import tempfile
 import time
 
-from method import FORGET_S, Plan, alternate
+from counters import counted
+from method import FORGET_S, RELEASES, Plan, alternate
 from systems import Cluster, Lab, drop_page_cache, read_once
 from tables import POLICIES, size_bytes
 
@@ -72,6 +73,9 @@ def fresh_rows(stores, size, plan=Plan(), drop=True):
         if name == 'disk':
             return {('warm', 'put'): meter([], lambda: write_new_space(stores.directory))}
         system, names = stores.systems[name], (f'--size={size}', f'--prefix={run}-{number}-')
+        # Where a bucket's rows fall changes the cost of small requests by a tenth, which would pass for a regression.
+        if meter is counted and name in RELEASES:
+            system = system.in_bucket(f'bench-{run}-{number}')
         put = requests(meter, system, '--op=put', *names, f'--count={OBJECTS[size]}', TURN)
         samples, count = {('warm', 'put'): put}, put['next']
         if drop:

@@ -1,4 +1,5 @@
 """Object stores for the benchmarks that compare them: each is started in a Lab, and loaded with `ringstack bench`."""
+import copy
 import json
 import os
 import re
@@ -57,9 +58,15 @@ def run_load(command):
 
 class System:
     """A subclass sets port, key, secret and ca (None: plain HTTP), and has pids()."""
+    bucket = 'bench'
+
+    def in_bucket(self, bucket):
+        view = copy.copy(self)
+        view.bucket = bucket
+        return view
 
     def command(self, *options):
-        url = f'{"https" if self.ca else "http"}://127.0.0.1:{self.port}/bench'
+        url = f'{"https" if self.ca else "http"}://127.0.0.1:{self.port}/{self.bucket}'
         return [PROGRAM, 'bench', '--json', f'--url={url}', f'--s3-key={self.key}', f'--s3-secret={self.secret}',
                 *([f'--ca={self.ca}'] if self.ca else []), *(f'--pid={pid}' for pid in self.pids()), *options]
 
