@@ -10,7 +10,7 @@
 #include "base/schedule/flow.h"
 #include "proxy/object/seal.h"
 #include "proxy/object/share.h"
-#include "proxy/object/version.h"
+#include "proxy/object/upload.h"
 #include "storage/blob/blob_cache.h"
 #include "storage/device/mutant.h"
 
@@ -76,8 +76,8 @@ WAITS static int table_row(struct object_service *s, const struct object *o, int
     return read_all(s, row.value->extents, row.value->n_extents, UPLOAD_TABLE_BYTES_MAX, deadline, arena, ret_bytes, err);
 }
 
-int object_parts(struct object_service *s, const struct object *o, int64_t deadline, struct arena *arena,
-                 Rs__PartTable **ret_table, struct error *err)
+WAITS int table_read(struct object_service *s, const struct object *o, int64_t deadline, struct arena *arena,
+                     Rs__PartTable **ret_table, struct error *err)
 {
     struct slice   bytes = pb_slice(o->value->data);
     Rs__PartTable *table;
@@ -96,6 +96,26 @@ int object_parts(struct object_service *s, const struct object *o, int64_t deadl
         return error_set(err, -E_CORRUPT, "the object's part table can't be read");
     *ret_table = table;
     return 0;
+}
+
+int object_parts(struct object_service *s, const struct object *o, int64_t deadline, struct arena *arena,
+                 Rs__PartTable **ret_table, struct error *err)
+{
+    Rs__PartTable *table = NULL;
+    struct arena   scratch;
+
+    arena_init(&scratch, BODY_TABLE_ARENA);
+    int rc = table_read(s, o, deadline, &scratch, &table, err);
+    if (rc == 0) {
+        for (size_t i = 0; i < table->n_parts; i++) {
+            table->parts[i]->n_extents = table->parts[i]->suffix.len = 0;
+            table->parts[i]->encryption = NULL;
+        }
+        *ret_table = record_copy(arena, &table->base);
+        rc = *ret_table ? 0 : error_set(err, -ENOMEM, "out of memory");
+    }
+    arena_done(&scratch);
+    return rc;
 }
 
 /* --- Streaming. --- */
@@ -209,7 +229,7 @@ WAITS static int open_parts(struct object_body *body, Rs__PartTable **ret_table,
     size_t         count = 0;
     int            rc;
 
-    rc = object_parts(body->service, body->object, body->deadline, &body->table, &table, err);
+    rc = table_read(body->service, body->object, body->deadline, &body->table, &table, err);
     if (rc)
         return rc;
     for (size_t i = 0; i < table->n_parts; i++)

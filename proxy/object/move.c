@@ -466,7 +466,7 @@ WAITS static int move_parts(struct moving *m, bool may_resume, struct error *err
     Rs__PartTable *table = NULL;
     uint8_t        group[UPLOAD_ID_BYTES];
     bool           there = true;
-    int            rc = object_parts(m->service, &m->object, step_until(m), &m->arena, &table, err);
+    int            rc = table_read(m->service, &m->object, step_until(m), &m->arena, &table, err);
 
     for (size_t i = 0; rc == 0 && i < table->n_parts; i++)
         there = there && there_already(m, table->parts[i]->extents, table->parts[i]->n_extents);

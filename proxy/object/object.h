@@ -444,7 +444,7 @@ WAITS int upload_complete(struct object_service *service, struct container *cont
 /* -ENOENT: aborted, or completed, before. */
 WAITS int upload_abort(struct object_service *service, struct container *container, struct slice name,
                        const uint8_t id[UPLOAD_ID_BYTES], int64_t deadline, struct error *err);
-/* The part table of a completed multipart object (meta->upload set), for partNumber reads and attributes. */
+/* The numbers, sizes, ETags and checksums of a multipart object's parts (meta->upload set). They fit in a request's arena. */
 WAITS int object_parts(struct object_service *service, const struct object *object, int64_t deadline,
                        struct arena *arena, Rs__PartTable **ret_table, struct error *err);
 

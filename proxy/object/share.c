@@ -181,7 +181,7 @@ WAITS static int list_own(struct object_service *s, const struct object *source,
     *ret_share = (struct blob_share){.extents = source->value->extents, .count = source->value->n_extents};
     if (source->meta->upload.len == 0)
         return 0;
-    int rc = object_parts(s, source, step_deadline(s), scratch, &table, NULL);
+    int rc = table_read(s, source, step_deadline(s), scratch, &table, NULL);
     if (rc)
         return rc;
     ret_owner->name = arena_dup(scratch, name_parts(&group, source->meta->upload.data, -1));

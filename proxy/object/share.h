@@ -34,7 +34,7 @@ int share_merge_spans(Rs__Extent *const *extents, size_t count, struct arena *ar
 /* The blobs that a holder's extent stands for. -ENOENT: the object was deleted since it was read. */
 WAITS int share_read(struct object_service *s, const Rs__Extent *holder, int64_t deadline,
                      struct arena *arena, struct blob_share *ret_share, struct error *err);
-/* object_parts() of a copy. */
+/* table_read() of a copy. */
 WAITS int share_parts(struct object_service *s, const struct object *copy, int64_t deadline,
                       struct arena *arena, Rs__PartTable **ret_table, struct error *err);
 

@@ -28,7 +28,7 @@ static void forget_rows(Rs__ObjectMeta *meta)
 WAITS static int read_parts(struct object_service *s, struct stored_version *v, int64_t deadline,
                             struct arena *arena, struct error *err)
 {
-    int rc = object_parts(s, &v->source, deadline, arena, &v->parts, err);
+    int rc = table_read(s, &v->source, deadline, arena, &v->parts, err);
 
     v->size = 0;
     for (size_t i = 0; rc == 0 && i < v->parts->n_parts; i++) {

@@ -41,6 +41,9 @@ WAITS int part_write(struct object_service *s, const struct shard *shard, struct
 WAITS int table_place(struct object_service *s, const struct policy *policy, const struct shard *shard,
                       const uint8_t id[UPLOAD_ID_BYTES], struct slice object, const Rs__PartTable *table, int64_t deadline,
                       struct arena *arena, Rs__ObjectMeta *meta, struct slice *ret_inline, struct error *err);
+/* As object_parts(), with the extents, suffixes and keys. Those need an arena such as PARTS_ARENA. body.c. */
+WAITS int table_read(struct object_service *s, const struct object *o, int64_t deadline, struct arena *arena,
+                     Rs__PartTable **ret_table, struct error *err);
 
 /* Ends a completion that was decided; upload_complete.c. */
 WAITS int upload_finish(struct name_work *w, const uint8_t id[UPLOAD_ID_BYTES], Rs__ObjectMeta **ret_meta,

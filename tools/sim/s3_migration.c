@@ -2,6 +2,7 @@
 #include "tools/sim/s3_migration.h"
 
 #include "proxy/object/migration.h"
+#include "proxy/object/upload.h"
 #include "tools/sim/s3_common.h"
 #include "tools/sim/s3_versions.h"
 
@@ -75,7 +76,7 @@ WAITS static int check_version(struct s3_going *g, const struct version_item *it
         check_extents(g, object.value->extents, object.value->n_extents);
         return 0;
     }
-    rc = object_parts(g->life->objects, &object, g->deadline, &g->arena, &table, NULL);
+    rc = table_read(g->life->objects, &object, g->deadline, &g->arena, &table, NULL);
     for (size_t i = 0; rc == 0 && i < table->n_parts; i++)
         check_extents(g, table->parts[i]->extents, table->parts[i]->n_extents);
     return rc;

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "proxy/object/seal.h"
+#include "proxy/object/upload.h"
 #include "tests/lib/object_cluster.h"
 #include "tests/lib/tree.h"
 
@@ -355,7 +356,7 @@ static void upload_reads(struct object_cluster *f, struct container *c, const st
         for (size_t j = i; j < sizeof cuts / sizeof *cuts; j++)
             object_cluster_compare_range(f, &o, 9, cuts[i], cuts[j] - cuts[i]);
     /* No two parts share a data key. */
-    assert_int_equal(object_parts(f->service, &o, f->soon, &f->arena, &table, NULL), 0);
+    assert_int_equal(table_read(f->service, &o, f->soon, &f->arena, &table, NULL), 0);
     for (size_t i = 1; i < table->n_parts; i++)
         assert_memory_not_equal(table->parts[0]->encryption->wrapped_key.data,
                                 table->parts[i]->encryption->wrapped_key.data, CRYPT_WRAPPED_BYTES);
@@ -368,7 +369,7 @@ static void upload_reads(struct object_cluster *f, struct container *c, const st
                                 .storage_class = SLICE("ec-4-2") };
     assert_int_equal(object_move(f->service, c, SLICE("m"), &move, f->soon, NULL), 0);
     read_it(f, c, "m", key, &o);
-    assert_int_equal(object_parts(f->service, &o, f->soon, &f->arena, &table, NULL), 0);
+    assert_int_equal(table_read(f->service, &o, f->soon, &f->arena, &table, NULL), 0);
     assert_int_equal(table->parts[0]->extents[0]->policy, 1);
     object_cluster_compare_range(f, &o, 9, PART - 1, PART + 70000);
 }

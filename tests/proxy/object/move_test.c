@@ -55,7 +55,7 @@ static void stored_as(struct object_cluster *f, struct container *c, const struc
     assert_true(slice_equal(pb_slice(o.meta->storage_class), slice_str(class_)));
     if (o.meta->upload.len) {
         Rs__PartTable *table;
-        assert_int_equal(object_parts(f->service, &o, f->soon, &f->arena, &table, NULL), 0);
+        assert_int_equal(table_read(f->service, &o, f->soon, &f->arena, &table, NULL), 0);
         for (size_t i = 0; i < table->n_parts; i++)
             for (size_t e = 0; e < table->parts[i]->n_extents; e++)
                 assert_int_equal(table->parts[i]->extents[e]->policy, policy);

@@ -226,7 +226,7 @@ static void range__that_is_a_stored_part_is_not_read(struct object_cluster *f)
     begin(f, c, "same", CHECKSUM_CRC32C, true, &same);
     begin(f, c, "other", CHECKSUM_CRC32, true, &other);
     share_all(&other, c, "source", PART);
-    assert_int_equal(object_parts(f->service, &source, f->soon, &f->arena, &table, NULL), 0);
+    assert_int_equal(table_read(f->service, &source, f->soon, &f->arena, &table, NULL), 0);
     for (size_t i = 0; i < table->n_parts; i++)
         assert_int_equal(blob_delete(f->blobs, table->parts[i]->extents[0], f->soon, NULL), 0);
     share_all(&same, c, "source", PART);
@@ -294,6 +294,39 @@ static void range__moves_to_another_policy_as_bytes_of_its_own(struct object_clu
     container_unref(c);
 }
 
+/* GET by part number and GetObjectAttributes have only the request's arena. */
+static void range__leaves_the_longest_part_list_small_enough_for_a_request(struct object_cluster *f)
+{
+    struct container *c = with_source_in_parts(f, CHECKSUM_SHA256);
+    struct object source = read_object(f, c, "source");
+    struct arena scratch, request;
+    Rs__PartTable *table;
+    struct upload u;
+
+    begin(f, c, "copy", CHECKSUM_SHA256, true, &u);
+    assert_int_equal(share_part(&u, 1, c, &source, 0, SIZE), 0);
+    assert_int_equal(complete(&u), 0);
+    struct object copy = read_object(f, c, "copy");
+    arena_init(&scratch, PARTS_ARENA);
+    table = RECORD_UNPACK(&scratch, rs__part_table, pb_slice(copy.value->data));
+    Rs__PartEntry *part = table->parts[0];
+    assert_int_equal(part->n_extents, 3);
+    table->parts = arena_array(&scratch, Rs__PartEntry *, PART_NUMBER_MAX);
+    for (table->n_parts = 0; table->n_parts < PART_NUMBER_MAX; table->n_parts++)
+        table->parts[table->n_parts] = part;
+    copy.value->data = pb_data(record_pack(&scratch, &table->base));
+
+    arena_init(&request, ARENA_LIMIT_DEFAULT);
+    assert_int_equal(object_parts(f->service, &copy, f->soon, &request, &table, NULL), 0);
+    assert_int_equal(table->n_parts, PART_NUMBER_MAX);
+    const Rs__PartEntry *last = table->parts[PART_NUMBER_MAX - 1];
+    assert_true(last->size == SIZE && slice_equal(pb_slice(last->etag), pb_slice(part->etag)) &&
+                slice_equal(pb_slice(last->checksum), pb_slice(part->checksum)));
+    arena_done(&request);
+    arena_done(&scratch);
+    container_unref(c);
+}
+
 static void expect_holder(struct object_cluster *f, const struct object *source, const struct container *c)
 {
     uint8_t shard[SHARD_ID_BYTES];
@@ -332,6 +365,7 @@ int main(void)
         OBJECT_CASE(range__is_refused_where_sharing_is_unsafe),
         OBJECT_CASE(range__of_a_high_part_number_has_few_spans),
         OBJECT_CASE(range__moves_to_another_policy_as_bytes_of_its_own),
+        OBJECT_CASE(range__leaves_the_longest_part_list_small_enough_for_a_request),
         OBJECT_CASE(range__leads_from_its_blob_to_the_bucket_that_needs_it),
     };
 
