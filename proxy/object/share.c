@@ -196,7 +196,7 @@ static int begin_share(struct object_put *put, const struct object *source, cons
                        size_t count, struct ring **ret_ring)
 {
     for (size_t i = 0; i < blobs->count; i++)
-        if (blobs->extents[i]->policy != put->policy->index)
+        if (blobs->extents[i]->policy != policy_current(put->policy)->index)
             return -EXDEV;
     struct put_share *share = arena_new(put->arena, struct put_share);
     if (!share)

@@ -294,6 +294,21 @@ static void range__moves_to_another_policy_as_bytes_of_its_own(struct object_clu
     container_unref(c);
 }
 
+static void range__follows_the_successor_of_a_policy_that_is_being_removed(struct object_cluster *f)
+{
+    struct container *c = with_plain_source(f);
+    struct object old = read_object(f, c, "source");
+    struct upload u;
+
+    f->policies[0].successor = &f->policies[1];
+    begin(f, c, "copy", CHECKSUM_NONE, false, &u);
+    assert_int_equal(share_part(&u, 1, c, &old, 0, SIZE), -EXDEV);
+    assert_int_equal(object_cluster_put(f, c, "source", SEED, SIZE, NULL, NULL), 0);
+    copy_in_parts(f, c, "source", "copy", PART);
+    check(f, c, "copy");
+    container_unref(c);
+}
+
 /* GET by part number and GetObjectAttributes have only the request's arena. */
 static void range__leaves_the_longest_part_list_small_enough_for_a_request(struct object_cluster *f)
 {
@@ -365,6 +380,7 @@ int main(void)
         OBJECT_CASE(range__is_refused_where_sharing_is_unsafe),
         OBJECT_CASE(range__of_a_high_part_number_has_few_spans),
         OBJECT_CASE(range__moves_to_another_policy_as_bytes_of_its_own),
+        OBJECT_CASE(range__follows_the_successor_of_a_policy_that_is_being_removed),
         OBJECT_CASE(range__leaves_the_longest_part_list_small_enough_for_a_request),
         OBJECT_CASE(range__leads_from_its_blob_to_the_bucket_that_needs_it),
     };
