@@ -265,7 +265,8 @@ WAITS static int join_blob(struct row_client *rows, const struct ring *ring, str
     struct blob_share_owner nameless = *owner;
     Rs__Extent blob = *extent, *list = &blob;
 
-    assert(owner->name.size + extent->owner_suffix.len > 0);
+    if (owner->name.size + extent->owner_suffix.len == 0)
+        return -E_CORRUPT;
     nameless.name = SLICE("");
     blob.owner_suffix = pb_data(blob_share_written_for(owner, extent, arena));
     if (!blob.owner_suffix.data)

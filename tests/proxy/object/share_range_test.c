@@ -342,6 +342,21 @@ static void range__leaves_the_longest_part_list_small_enough_for_a_request(struc
     container_unref(c);
 }
 
+static void range__of_a_blob_whose_owner_has_no_name_is_corrupt(struct object_cluster *f)
+{
+    struct container *c = with_plain_source(f);
+    struct object source = read_object(f, c, "source");
+    struct blob_share_owner nameless = {.name = SLICE("")};
+    struct blob_holder holder;
+
+    blob_holder_init(&holder, f->blobs, c->shard.id, SLICE("part"));
+    assert_int_equal(blob_share_join_span(f->rows->client, f->rows->ring, &holder, &nameless,
+                                          source.value->extents[0], 0, PART, f->soon, &f->arena),
+                     -E_CORRUPT);
+    blob_holder_done(&holder);
+    container_unref(c);
+}
+
 static void expect_holder(struct object_cluster *f, const struct object *source, const struct container *c)
 {
     uint8_t shard[SHARD_ID_BYTES];
@@ -382,6 +397,7 @@ int main(void)
         OBJECT_CASE(range__moves_to_another_policy_as_bytes_of_its_own),
         OBJECT_CASE(range__follows_the_successor_of_a_policy_that_is_being_removed),
         OBJECT_CASE(range__leaves_the_longest_part_list_small_enough_for_a_request),
+        OBJECT_CASE(range__of_a_blob_whose_owner_has_no_name_is_corrupt),
         OBJECT_CASE(range__leads_from_its_blob_to_the_bucket_that_needs_it),
     };
 
