@@ -1,7 +1,7 @@
 #!/usr/bin/env tests/python
 """Writes the tables of docs/performance.md and the README's chart from the results of one `make bench`.
 
-    tests/bench/report.py RESULTS_DIRECTORY [failover|neighbour|hard-disks|bucket|queue|cold|ten-million]
+    tests/bench/report.py RESULTS_DIRECTORY [failover|neighbour|hard-disks|bucket|queue|links|cold|ten-million]
 
 With the name of a part, it writes only that part's tables.
 Each table replaces what stands between <!-- bench:NAME --> and <!-- /bench -->. The page gets the figures.
@@ -19,7 +19,7 @@ from verdict import complaints
 
 CHART = PAGE.parent / 'pictures/performance.svg'
 GROUPS = {'failover': FAILOVER_TABLES, 'neighbour': NEIGHBOUR_TABLES, 'ten-million': TEN_MILLION_TABLES,
-          'cold': COLD_TABLES, **{name: {name: TABLES[name]} for name in ('hard-disks', 'bucket', 'queue')}}
+          'cold': COLD_TABLES, **{name: {name: TABLES[name]} for name in ('hard-disks', 'bucket', 'queue', 'links')}}
 COMPARED = ('minio', 'seaweedfs', 'block', 'tls', 'stream', 'loops', 'cold')   # With the previous release.
 
 

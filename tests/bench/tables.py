@@ -31,6 +31,10 @@ PAUSES = {('pause', 'control_s'): ('Pause of control-plane writes', 3),
           ('evacuation', 'starting_s'): ('Until its server has a new host', 30),
           ('evacuation', 'active_s'): ('Until that server is `ACTIVE`', None)}
 RELOAD_GOAL_S = 2
+LINK_CASES = {'uploads, bands': '32 uploads, `pfifo_fast`', 'uploads, one queue': '32 uploads, one queue',
+              'coded uploads': '10 uploads, `ec-4-2`', 'two projects': '4 and 32 downloads of two projects, `ec-4-2`',
+              'slow readers': '2 downloads and 32 slow readers, 250 Mbit/s', 'crowd': '40 downloads, 5 Mbit/s',
+              'radio to a client': 'A download by radio', 'radio to nodes': '10 uploads, radio between nodes'}
 WORKS = {'uploads': 'Uploads', 'downloads': 'Downloads', 'copy': "A volume's copy", 'backup': 'A backup',
          'scrub': 'A scrub', 'rebuild': 'A rebuild'}
 SMALL_REQUESTS = {'write': 'Write', 'read': 'Read', 'get': 'GET'}
@@ -260,6 +264,25 @@ def neighbour_table(results, part):
                   'Goal'], [['Nothing', *latencies(idle), '', '', ''], *map(row, WORKS)])
 
 
+def missed_link_goals(line):
+    goals = {'rate': line['mbit'] >= 0.9 * line['plain_mbit'], 'wait': line['longest_wait_s'] < 5,
+             'median': line['beside']['median_ms'] <= 3 * line['idle']['median_ms'] + 3,
+             'p99': line['beside']['p99_ms'] < 40, 'slow drives': not line['slow_drives'],
+             'share': line['case'] != 'two projects' or 0.35 <= line['modest_share'] <= 0.65}
+    return [name for name, met in goals.items() if not met]
+
+
+def links_table(results):
+    def row(case, title):
+        lines = [results.one('links', case=case, loops=loops) for loops in (2, 16)]
+        cells = [(f'{line["mbit"] / line["plain_mbit"]:.0%}', number(line['idle']['median_ms']),
+                  number(line['beside']['median_ms']), number(line['beside']['p99_ms'])) for line in lines]
+        missed = ', '.join(sorted({goal for line in lines for goal in missed_link_goals(line)}))
+        return [title, *map(', '.join, zip(*cells)), judged(missed or 'all', not missed)]
+    return table(['Load', "Share of plain TCP's rate", 'Idle write, ms', 'Median write, ms', 'p99, ms', 'Goal'],
+                 [row(*case) for case in LINK_CASES.items()])
+
+
 def idle_rebuild_table(results):
     alone = results.one('neighbour-limited', work='rebuild')['alone']
     share = alone['mb_per_s'] * 8e6 / results.one('neighbour-limited', work='idle')['link_bits_per_s']
@@ -407,7 +430,8 @@ TABLES = {'machine': [machine_table], 'minio': [object_table, 'minio'], 'seaweed
           'stream': [stream_table], 'hard-disks': [hard_disk_table],
           'dropped': [cold_table, 'dropped'], 'cold': [cold_table, 'cold'], 'block': [block_table],
           'postgres': [postgres_table], 'spread': [spread_table], 'control': [control_table],
-          'bucket': [bucket_table], 'queue': [queue_table], **COLD_TABLES, **NEIGHBOUR_TABLES, **FAILOVER_TABLES}
+          'bucket': [bucket_table], 'queue': [queue_table], 'links': [links_table],
+          **COLD_TABLES, **NEIGHBOUR_TABLES, **FAILOVER_TABLES}
 TEN_MILLION_TABLES = {'ten-million': [restart_table, 'ten-million', 'dropped']}
 
 

@@ -32,18 +32,18 @@ def small_writes():
     check(statuses == {201})
 
 
-def sample_queue(total):
-    """Returns the bytes in the first machine's own queue, from time to time until it has sent 'total' more."""
+def sample_queue(machine, total):
+    """Returns the bytes in the queues of a machine's link, from time to time until the first has sent 'total' more."""
     samples, goal = [], sent_bytes(first) + total
-    until('the bytes are sent', lambda: samples.append(count_queued_bytes(first)) or sent_bytes(first) >= goal,
+    until('the bytes are sent', lambda: samples.append(count_queued_bytes(machine)) or sent_bytes(first) >= goal,
           pause=0.05)
     return samples
 
 
-def check_short_queue(transfer, streams):
-    with wired(rack.machines, MBIT, queue_ms=QUEUE_MS), small_writes(), transferring(transfer, streams):
-        sample_queue(10 * MIB)
-        check(statistics.median(sample_queue(10 * MIB)) < QUEUE_BYTES / 5)
+def check_short_queue(machines, transfer, streams):
+    with wired(machines, MBIT, queue_ms=QUEUE_MS), small_writes(), transferring(transfer, streams):
+        sample_queue(machines[0], 12 * MIB * len(machines))
+        check(statistics.median(sample_queue(machines[0], 10 * MIB)) < QUEUE_BYTES / 5)
 
 
 enclose()
@@ -67,9 +67,9 @@ with rack:
                              8 * MIB, 12 * MIB)
         check(0.35 <= share <= 0.65)
     with report.test('downloads leave a short queue for small writes'):
-        check_short_queue(Stream.download, [Stream(greedy) for _ in range(8)])
-    with report.test('uploads leave a short queue for small writes'):
-        check_short_queue(Stream.upload, [Stream(greedy) for _ in range(16)])
+        check_short_queue([first], Stream.download, [Stream(greedy) for _ in range(8)])
+    with report.test('uploads leave a short queue at the switch before the other nodes'):
+        check_short_queue(rack.others(first), Stream.upload, [Stream(greedy) for _ in range(16)])
     with report.test('no drive is called slow'):
         check([line for machine in rack.machines for line in machine.log().splitlines() if 'device.slow ' in line] == [])
 report.exit()

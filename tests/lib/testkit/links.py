@@ -40,8 +40,10 @@ def limit_queue(mbit, queue_ms=20):
 
 
 def count_queued_bytes(machine):
-    """That wait to leave it by its wired link."""
-    return json.loads(run('tc', '-s', '-j', '-n', machine.link, 'qdisc', 'show', 'dev', 'eth0', 'root'))[0]['backlog']
+    """In both directions of its wired link."""
+    shown = run('tc', '-s', '-j', 'qdisc', 'show', 'dev', machine.link, 'root'), run(
+        'tc', '-s', '-j', '-n', machine.link, 'qdisc', 'show', 'dev', 'eth0', 'root')
+    return sum(json.loads(text)[0]['backlog'] for text in shown)
 
 
 @contextlib.contextmanager
