@@ -23,11 +23,13 @@ WAITS static void read_task(void *arg)
         control_peek(reading->control, SLICE("cluster/"), SLICE("cluster0"), NULL, reading->revision);
 }
 
-/* A node counts as gone once it has missed two questions in a row: a stall of either side can cost one. */
-static bool lacks_majority(const struct cloud *cloud)
+/* A node counts as gone once it has missed two questions in a row: a stall of either side can cost one.
+ * A member can outlive its node, which shows in an answer of the store since then. */
+static bool lacks_majority(const struct cloud *cloud, int64_t answered_at)
 {
     const struct cloud_plan *plan = cloud->plan;
     uint32_t members = 0, gone = 0;
+    bool has_answered_since = true;
 
     if (!plan->etcd_own) /* The members of an operator's etcd are not known. */
         return false;
@@ -37,12 +39,15 @@ static bool lacks_majority(const struct cloud *cloud)
         if (!node || node->left || !(node->roles & NODE_CONTROL))
             continue;
         members++;
-        gone += cloud->detector->view[i].silent_ns > 0;
+        if (cloud->detector->view[i].silent_ns == 0)
+            continue;
+        gone++;
+        has_answered_since = has_answered_since && answered_at > cloud->detector->view[i].silent_since;
     }
-    return gone > 0 && 2 * gone >= members;
+    return !has_answered_since && 2 * gone >= members;
 }
 
-int control_probe(struct cloud *cloud, bool was_silent, uint64_t *ret_revision)
+int control_probe(struct cloud *cloud, struct control_history history, uint64_t *ret_revision)
 {
     struct reading reading = {cloud->control, ret_revision, -ECANCELED};
     struct task_group group;
@@ -57,7 +62,8 @@ int control_probe(struct cloud *cloud, bool was_silent, uint64_t *ret_revision)
         rc = task_group_wait(&group, env_now(cloud->env) + LOOK_MS * NS_PER_MS);
         if (rc != -ETIMEDOUT)
             break;
-        if (looks * LOOK_MS >= CONTROL_PROBE_PATIENCE_MS && (was_silent || lacks_majority(cloud)))
+        if (looks * LOOK_MS >= CONTROL_PROBE_PATIENCE_MS &&
+            (history.silent_at > history.answered_at || lacks_majority(cloud, history.answered_at)))
             break;
     }
     task_group_close(&group);

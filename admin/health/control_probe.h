@@ -14,8 +14,13 @@ struct cloud;
 
 enum { CONTROL_PROBE_PATIENCE_MS = 1000 /* The store always gets so long. */ };
 
-/* A linearizable read, with the codes of control/store.h. 'was_silent': the last read that had all its time got no
- * answer. 'ret_revision' may be NULL. */
-WAITS int control_probe(struct cloud *cloud, bool was_silent, uint64_t *ret_revision);
+/* Times are of env_now(), and 0 for never. */
+struct control_history {
+    int64_t answered_at;
+    int64_t silent_at; /* When the last read began that had all its time, and got no answer. */
+};
+
+/* A linearizable read, with the codes of control/store.h. 'ret_revision' may be NULL. */
+WAITS int control_probe(struct cloud *cloud, struct control_history history, uint64_t *ret_revision);
 
 #endif

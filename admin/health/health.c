@@ -43,7 +43,7 @@ enum { MEMBER_SILENT_MS = 10000 /* Longer than an etcd member takes to restart. 
 struct health {
     struct health_facts facts;
     struct space *space;
-    bool control_silent; /* The last read of the control store that had all its time got no answer. */
+    struct control_history control;
     int64_t member_silent_since[CLOUD_NODES_MAX]; /* By place in the plan; 0: it answers. */
     struct periodic job;
     struct recheck backups; /* Of the next three, each of which goes through all backups. */
@@ -194,11 +194,12 @@ WAITS static void gather_replication(void *arg)
 int health_ask_control(struct cloud *cloud, uint64_t *ret_revision)
 {
     struct health *health = cloud->services->health;
-    int rc = control_probe(cloud, health->control_silent, ret_revision);
+    int rc = control_probe(cloud, health->control, ret_revision);
 
     if (rc == 0)
-        health->control_silent = false;
-    if (rc == 0 || rc == -E_UNAVAILABLE)
+        health->control.answered_at = env_now(cloud->env);
+    /* Only a gathering ends the outage in the verdict, because the other facts are unknown until then. */
+    if (rc == -E_UNAVAILABLE)
         health->facts.control_code = rc;
     return rc;
 }
@@ -224,8 +225,14 @@ WAITS static void gather(struct cloud *cloud, bool is_awaited)
     if (facts.control_code == 0) {
         if (cloud->operable)
             cluster_survey_refresh(cloud);
+        struct control_history *history = &cloud->services->health->control;
+        int64_t began = env_now(cloud->env);
+
         facts.control_code = read_backup_time(cloud, &facts.backup_s);
-        cloud->services->health->control_silent = facts.control_code == -E_UNAVAILABLE;
+        if (facts.control_code == 0)
+            history->answered_at = env_now(cloud->env);
+        if (facts.control_code == -E_UNAVAILABLE)
+            history->silent_at = began;
     }
     facts.backup_known = facts.control_code == 0;
     /* These need the control store too, and would each wait for it. What fails stays unknown. */

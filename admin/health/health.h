@@ -19,7 +19,7 @@ json_t *health_describe(struct cloud *cloud); /* As health_report_encode(). */
 json_t *health_space(struct cloud *cloud);    /* A fresh space_report(). */
 void health_metrics(struct cloud *cloud, struct text *text);
 
-/* Does the control store answer now? The verdict takes that over. As control_probe(), so a call that reports a status
+/* Does the control store answer now? The verdict takes an outage over. As control_probe(), so a call that reports a status
  * begins with it, and leaves the store alone if it fails. */
 WAITS int health_ask_control(struct cloud *cloud, uint64_t *ret_revision);
 

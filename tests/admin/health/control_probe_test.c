@@ -75,6 +75,7 @@ static void miss_questions(struct cloud_model *m, uint32_t node, int64_t count)
 {
     model_set_node_up(m, node, false);
     m->cloud.detector->view[node - 1].silent_ns = (count - 1) * NS_PER_S;
+    m->cloud.detector->view[node - 1].silent_since = m->sim.now;
 }
 
 WAITS static void expect_outage(struct cloud_model *m, status_call *call, int64_t least_ms, int64_t most_ms)
@@ -131,6 +132,8 @@ static void members_outlive_their_nodes(struct cloud_model *m)
     miss_questions(m, 2, 2);
     miss_questions(m, 3, 2);
     assert_int_equal(health_ask_control(&m->cloud, NULL), 0);
+    model_pass(6);
+    expect_slow_answer(m);
     end(m);
 }
 
