@@ -576,6 +576,7 @@ void conn_tls_names(const struct conn *conn, const char **ret_version, const cha
 
 void conn_detach(struct conn *conn)
 {
+    conn_leave_windows(conn);
     poller_remove(&conn->kernel->poller, &conn->pfd);
     conn->kernel = NULL;
 }
@@ -615,9 +616,10 @@ struct conn *conn_free(struct conn *conn)
     if (conn->ssl && !conn->ended && !conn->pfd.closed)
         conn_tls_end(conn);
     conn_tls_free(conn);
-    conn_stop_pacing(conn);
+    conn_leave_windows(conn);
     poller_close(&conn->kernel->poller, &conn->pfd);
     counter_add(conn_open, -1);
+    free(conn->pace);
     free(conn);
     return NULL;
 }

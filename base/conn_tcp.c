@@ -43,15 +43,14 @@ void conn_lock_receive_buffer(struct conn *conn, bool locked)
 }
 
 /* SO_RCVBUF would end the kernel's own sizing, and stop at net.core.rmem_max. A low-water mark does neither. */
-int conn_grow_receive_buffer(struct conn *conn, int bytes)
+void conn_grow_receive_buffer(struct conn *conn, int bytes)
 {
     int fd = conn_socket(conn), size = receive_buffer_bytes(conn);
 
     if (size / 2 >= bytes) /* Up to half is the kernel's overhead. */
-        return size;
+        return;
     setsockopt(fd, SOL_SOCKET, SO_RCVLOWAT, &bytes, sizeof bytes);
     setsockopt(fd, SOL_SOCKET, SO_RCVLOWAT, &(int){1}, sizeof(int));
-    return receive_buffer_bytes(conn);
 }
 
 bool conn_read_progress(const struct conn *conn, struct tcp_progress *ret_progress)
@@ -64,7 +63,11 @@ bool conn_read_progress(const struct conn *conn, struct tcp_progress *ret_progre
         size < offsetof(struct tcp_info, tcpi_snd_wnd) + sizeof info.tcpi_snd_wnd ||
         info.tcpi_min_rtt == UINT32_MAX || ioctl(conn_socket(conn), SIOCOUTQ, &unacked) != 0)
         return false;
+    /* Not tcpi_bytes_retrans, which lacks what this machine's own queue has dropped. */
+    uint64_t needed = info.tcpi_bytes_acked + (uint64_t)info.tcpi_unacked * info.tcpi_snd_mss;
+    uint64_t lost = info.tcpi_bytes_sent > needed ? info.tcpi_bytes_sent - needed : 0;
     *ret_progress = (struct tcp_progress){.acked = info.tcpi_bytes_acked,
+                                          .lost = lost,
                                           .unacked = (uint32_t)unacked,
                                           .peer_window = info.tcpi_snd_wnd,
                                           .segment_bytes = info.tcpi_snd_mss,

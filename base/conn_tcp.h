@@ -16,13 +16,14 @@ void conn_raise_priority(struct conn *conn);
 /* Limits what the peer may have in flight. Returns the former limit. */
 int conn_limit_window(struct conn *conn, int bytes);
 
-/* Grows the receive buffer for at least 'bytes', as far as net.ipv4.tcp_rmem allows. Returns its size. */
-int conn_grow_receive_buffer(struct conn *conn, int bytes);
+/* Grows the receive buffer for at least 'bytes', as far as net.ipv4.tcp_rmem allows. */
+void conn_grow_receive_buffer(struct conn *conn, int bytes);
 /* Stops or resumes the kernel's growing of that buffer. Has no effect before Linux 5.14. */
 void conn_lock_receive_buffer(struct conn *conn, bool locked);
 
 struct tcp_progress {
     uint64_t acked;       /* Bytes since the connection began. */
+    uint64_t lost;        /* Bytes that were sent in vain, at least. */
     uint32_t unacked;     /* Written bytes, sent or not. */
     uint32_t peer_window; /* So many of them have room at the peer. */
     uint32_t segment_bytes;

@@ -212,6 +212,14 @@ static WAITS int write_bulk(struct link *link, struct flow flow, const struct io
 {
     int unsent_max = 2 * (int)conn_bulk_step_bytes(link->conn);
 
+    /* Frames of a heavier class may wait behind these. */
+    for (enum flow_class waiting = 0; waiting < FLOW_CLASSES; waiting++) {
+        const struct out_frame *next = (struct out_frame *)fair_queue_peek(&link->queue, 1U << waiting);
+
+        if (next && fair_class_weight(waiting) > fair_class_weight(flow.flow_class) &&
+            waiting != FLOW_INTERACTIVE)
+            flow = next->flow;
+    }
     if (unsent_max != link->unsent_max)
         conn_limit_unsent(link->conn, unsent_max);
     link->unsent_max = unsent_max;

@@ -23,12 +23,17 @@ void conn_buffers_note_bytes(struct conn_buffers *buffers, int64_t now, size_t b
     buffers->updated_at = now;
 }
 
+double conn_buffers_rate(const struct conn_buffers *buffers)
+{
+    return buffers->recent_bytes / AVERAGE_S;
+}
+
 /* The result grows by doubling, so that it seldom changes. */
 static int suitable_bytes(const struct conn_buffers *buffers, int bytes_min, int bytes_max)
 {
     int bytes = bytes_min;
 
-    while (bytes < bytes_max && bytes < buffers->recent_bytes / AVERAGE_S * BUFFERED_S)
+    while (bytes < bytes_max && bytes < conn_buffers_rate(buffers) * BUFFERED_S)
         bytes *= 2;
     return bytes;
 }
@@ -71,8 +76,8 @@ void conn_buffers_narrow_window(struct conn_buffers *buffers, struct conn *conn,
         return;
     double seconds = (double)(progress.round_trip_min + CONN_UPLOAD_QUEUE_MS * NS_PER_MS) / NS_PER_S;
     /* Under a longer queue, windows shrink to their fixed parts. So these decide the projects' shares. */
-    double segments = fmax(1, outnumbered) - 0.5;
-    double bytes = buffers->recent_bytes / AVERAGE_S * seconds + segments * progress.segment_bytes;
+    double segments = outnumbered - 0.5;
+    double bytes = conn_buffers_rate(buffers) * seconds + segments * progress.segment_bytes;
     int former = conn_limit_window(conn, (int)fmin(UNREAD_BYTES_MAX, fmax(progress.segment_bytes, bytes)));
 
     buffers->wide_window = MAX(buffers->wide_window, former);

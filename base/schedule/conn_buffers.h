@@ -19,7 +19,8 @@ struct conn_buffers {
 };
 
 void conn_buffers_note_bytes(struct conn_buffers *buffers, int64_t now,
-                             size_t bytes); /* In either direction. */
+                             size_t bytes);                   /* In either direction. */
+double conn_buffers_rate(const struct conn_buffers *buffers); /* In bytes a second. */
 void conn_buffers_fit_send(struct conn_buffers *buffers, struct conn *conn, bool link_shared);
 /* 'crowded': the project has many uploads, so that no buffer grows ahead of its rate. */
 void conn_buffers_fit_receive(struct conn_buffers *buffers, struct conn *conn, uint32_t round_trip_ms,

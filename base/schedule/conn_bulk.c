@@ -23,6 +23,8 @@ enum {
     CLIENT_WAIT_MS = 10000, /* The same. */
     CROWD_DOWNLOADS = 16,   /* Left to TCP, some of so many can starve for seconds. */
     CROWD_UPLOADS = 32,
+    SLOW_UPLOAD_TIMES = 4,
+    UPLOAD_HEAD_BYTES = 8192, /* That are read before a large upload is known as such. */
     SHARED_STEP_BYTES = 128 * 1024,
     LONE_STEP_BYTES = 2 * 1024 * 1024,
     REQUEST_HEAD_BYTES = 1200 /* Usually at most. */
@@ -31,8 +33,9 @@ enum {
 struct conn_pace {
     bool loopback;
     bool nearby;    /* Once the round trip has been short. */
-    bool downloads; /* Counts in 'downloaders'. */
+    bool downloads; /* Is in a step, and so counts in 'downloaders'. */
     uint32_t distance_ms;
+    uint64_t small_bytes; /* Read since the last large upload. */
     struct conn_sender to_node, on_uplink;
     struct conn_buffers buffers;
     struct conn_upload upload;
@@ -61,15 +64,13 @@ static struct conn_pace *get_pace(struct conn *conn)
     return conn->pace->loopback ? NULL : conn->pace;
 }
 
-void conn_stop_pacing(struct conn *conn)
+void conn_leave_windows(struct conn *conn)
 {
     if (!conn->pace)
         return;
+    conn_finish_step(conn, 0);
     conn_window_leave(&conn->pace->to_node);
     conn_window_leave(&conn->pace->on_uplink);
-    downloaders -= conn->pace->downloads;
-    free(conn->pace);
-    conn->pace = NULL;
 }
 
 static bool is_nearby(struct conn *conn)
@@ -149,10 +150,12 @@ void conn_finish_step(struct conn *conn, size_t bytes)
 
     if (!pace)
         return;
-    if (pace->nearby && task_flow().flow_class != FLOW_INTERACTIVE)
+    if (bytes > 0 && pace->nearby && task_flow().flow_class != FLOW_INTERACTIVE)
         conn_buffers_note_bytes(&pace->buffers, now_of(conn), bytes);
-    conn_window_finish_step(&pace->to_node);
-    conn_window_finish_step(&pace->on_uplink);
+    conn_window_finish_step(&pace->to_node, bytes);
+    conn_window_finish_step(&pace->on_uplink, bytes);
+    downloaders -= pace->downloads;
+    pace->downloads = false;
 }
 
 static WAITS int await_node_step(struct conn *conn, uint32_t node, struct flow flow, size_t *io_bytes)
@@ -213,11 +216,17 @@ WAITS void conn_pace_upload(struct conn *conn, size_t bytes_read)
     conn_buffers_note_bytes(&pace->buffers, now, bytes_read);
     conn_buffers_fit_receive(&pace->buffers, conn, pace->distance_ms,
                              budget_count_transfers(flow.project) > CROWD_UPLOADS);
+    /* The window stays narrow between two uploads, or the next one would begin with a burst. */
+    pace->small_bytes = flow.flow_class == FLOW_INTERACTIVE ? pace->small_bytes + bytes_read : 0;
+    if (pace->small_bytes > UPLOAD_HEAD_BYTES)
+        conn_buffers_restore_window(&pace->buffers, conn);
     if (flow.flow_class == FLOW_INTERACTIVE)
         return;
-    bool full = conn_link_is_shared(conn) && conn_window_note_uploads(now, conn_uploads_rate());
-    if (full)
-        conn_buffers_narrow_window(&pace->buffers, conn, pace->upload.outnumbered);
+    struct link_upload_totals totals = pace->upload.totals;
+    bool full = conn_link_is_shared(conn) && conn_window_note_uploads(now, totals.rate);
+    /* An upload far below the others is new, or has a long path of its own. A narrow window would keep it there. */
+    if (full && SLOW_UPLOAD_TIMES * conn_buffers_rate(&pace->buffers) * totals.senders >= totals.rate)
+        conn_buffers_narrow_window(&pace->buffers, conn, totals.outnumbered);
     else
         conn_buffers_restore_window(&pace->buffers, conn);
     if (flow.project != 0)

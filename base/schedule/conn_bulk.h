@@ -21,7 +21,7 @@ WAITS int conn_write_bulk(struct conn *conn, uint32_t node, struct flow flow, co
  * conn_finish_step() follows the write. -ECANCELED. */
 WAITS int conn_await_step(struct conn *conn, size_t *io_bytes);
 void conn_finish_step(struct conn *conn, size_t bytes);
-void conn_stop_pacing(struct conn *conn); /* Before the socket closes. */
+void conn_leave_windows(struct conn *conn); /* Before the connection closes, or moves to another loop. */
 
 /* From a client, after each read of a body. Waits while the task's project has more than its share of a full link. */
 WAITS void conn_pace_upload(struct conn *conn, size_t bytes_read);

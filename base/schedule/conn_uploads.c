@@ -21,7 +21,7 @@ static void send_report(struct conn_upload *upload, struct conn *conn, int64_t n
     upload->out_of_order = arrivals.out_of_order;
     pthread_mutex_lock(&uploads_lock);
     link_uploads_note_report(&uploads, now, task_flow().project, &report);
-    upload->outnumbered = link_uploads_outnumbered(&uploads, task_flow().project);
+    upload->totals = link_uploads_totals(&uploads, task_flow().project);
     pthread_mutex_unlock(&uploads_lock);
 }
 
@@ -50,9 +50,4 @@ WAITS void conn_upload_await_share(struct conn_upload *upload, struct conn *conn
     upload->limited = next != 0;
     if (next > now)
         (void)task_sleep_until(next);
-}
-
-double conn_uploads_rate(void)
-{
-    return uploads.rate;
 }

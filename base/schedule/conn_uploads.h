@@ -3,20 +3,19 @@
 #define BASE_SCHEDULE_CONN_UPLOADS_H
 
 #include "base/conn.h"
+#include "base/schedule/link_uploads.h"
 
 /* Begins as zeros. */
 struct conn_upload {
     int64_t reported_at;
-    uint32_t out_of_order; /* Packets, as of then. */
-    double outnumbered;    /* By link_uploads_outnumbered(), as of then. */
-    bool limited;          /* The last read was subject to its project's limit. */
+    uint32_t out_of_order;            /* Packets, as of then. */
+    struct link_upload_totals totals; /* As of then. */
+    bool limited;                     /* The last read was subject to its project's limit. */
 };
 
 /* After a read: waits until the task's project may read on. 'queued': the link has a lasting queue.
  * The caller's next wait reports a cancellation. */
 WAITS void conn_upload_await_share(struct conn_upload *upload, struct conn *conn, size_t bytes_read,
                                    bool queued);
-
-double conn_uploads_rate(void); /* Of all projects, in bytes a second. */
 
 #endif

@@ -17,7 +17,7 @@ enum {
     LOOK_APART_US = 200,
     STALL_MS = 200, /* Without an acknowledgement. A dead peer's bytes must not keep the window shut. */
     SLOW_READER_MS = 3000,
-    ROUND_TRIP_MAX_MS = 1000,
+    EXCUSED_LOOKS = 64, /* An excuse fades over so many, or it would add to the queue for ever. */
     FULL_MS = 2000,
     ACKS_LATE_MS = 200,
     /* FAIR_BURST_BYTES would let a newcomer keep a slow link for seconds. */
@@ -41,14 +41,15 @@ struct waiter {
 struct conn_window {
     struct conn_window *next;
     uint64_t key;
-    uint32_t senders; /* Under windows_lock. */
+    uint32_t senders;          /* Under windows_lock. */
+    _Atomic uint64_t refunded; /* Granted bytes that were not written. */
 
     pthread_mutex_t lock; /* A leaf, for the rest. */
     struct link_window size;
     struct fair_queue waiting;
     struct waiter *watcher; /* The kernel reports no acknowledgements, so one waiter looks for all. */
     struct conn_sender *flying;
-    uint64_t in_flight, granted;
+    uint64_t in_flight, granted, lost;
     uint64_t delivered_to; /* The latest step that has arrived, as 'granted' was after it. */
     int64_t looked_at, round_trip;
 };
@@ -130,49 +131,62 @@ bool conn_window_note_uploads(int64_t now, double bytes_per_s)
 
 /* --- Under the window's lock --- */
 
-static void read_socket(struct conn_window *window, struct conn_sender *sender, int64_t now)
+/* Returns the connection's round trip, or INT64_MAX. */
+static int64_t read_socket(struct conn_window *window, struct conn_sender *sender, int64_t now)
 {
     struct tcp_progress progress;
+    uint32_t reserved = sender->reserved; /* Before the socket, to which the writer moves these bytes. */
 
-    sender->in_flight = 0;
+    sender->counts = false;
     if (!conn_read_progress(sender->conn, &progress))
-        return;
-    window->round_trip = MIN(window->round_trip, progress.round_trip_min);
-    if (progress.acked != sender->acked)
+        return INT64_MAX;
+    if (progress.acked != sender->acked || progress.unacked <= progress.segment_bytes)
         sender->moved_at = now;
+    if (sender->acked > 0 && progress.lost > sender->lost)
+        window->lost += progress.lost - sender->lost;
+    sender->lost = MAX(sender->lost, progress.lost);
     sender->acked = progress.acked;
+    sender->unacked = progress.unacked;
+    sender->excused = MIN(progress.unacked, sender->excused - sender->excused / EXCUSED_LOOKS);
     /* A slow reader's bytes wait for room at the peer, and its kernel is slow to acknowledge them. */
     if (progress.unacked > progress.peer_window)
         sender->slow_until = now + SLOW_READER_MS * NS_PER_MS;
-    uint32_t reserved = sender->reserved;
+    sender->stalled = now - sender->moved_at > STALL_MS * NS_PER_MS;
     /* Any peer may delay its acknowledgement of a single segment. */
-    if (reserved == 0 && progress.unacked <= progress.segment_bytes) {
-        if (progress.unacked < sender->step_bytes)
-            window->delivered_to = MAX(window->delivered_to, sender->granted_at);
-        return;
-    }
-    if (now >= sender->slow_until && now - sender->moved_at <= STALL_MS * NS_PER_MS)
-        sender->in_flight = (uint64_t)progress.unacked + reserved;
+    if (reserved > 0 || progress.unacked > progress.segment_bytes)
+        sender->counts = now >= sender->slow_until && !sender->stalled;
+    else if (progress.unacked < sender->step_bytes)
+        window->delivered_to = MAX(window->delivered_to, sender->granted_at);
+    return progress.round_trip_min;
 }
 
-/* Bytes that later ones have overtaken are lost, or wait on a path of their own. They do not count. */
-static void count_in_flight(struct conn_window *window, int64_t now)
+/* Returns the bytes in the kernel. Those that later ones have overtaken are lost, or wait on a path of their own. */
+static uint64_t count_in_flight(struct conn_window *window, int64_t now)
 {
-    window->looked_at = now;
-    window->in_flight = 0;
-    if (window->flying)
-        window->round_trip = ROUND_TRIP_MAX_MS * NS_PER_MS;
-    for (struct conn_sender *sender = window->flying; sender; sender = sender->next)
-        read_socket(window, sender, now);
+    int64_t round_trip = INT64_MAX;
+    uint64_t written = 0, reserved = 0;
+
+    for (struct conn_sender *sender = window->flying; sender; sender = sender->next) {
+        int64_t own = read_socket(window, sender, now);
+
+        round_trip = MIN(round_trip, own);
+    }
+    if (round_trip != INT64_MAX)
+        window->round_trip = round_trip;
     for (struct conn_sender **place = &window->flying, *sender; (sender = *place);) {
-        sender->listed = sender->in_flight > 0 && sender->granted_at > window->delivered_to;
+        sender->listed =
+            sender->counts && (sender->granted_at > window->delivered_to || sender->reserved > 0);
         if (!sender->listed) {
+            sender->excused = sender->unacked;
             *place = sender->next;
             continue;
         }
-        window->in_flight += sender->in_flight;
+        written += sender->unacked - sender->excused;
+        reserved += sender->reserved;
         place = &sender->next;
     }
+    window->in_flight = written + reserved;
+    return written;
 }
 
 static bool is_open(const struct conn_window *window)
@@ -187,20 +201,22 @@ static void adapt_window(struct conn_window *window, struct env *env)
     if (now - window->looked_at <
         (is_open(window) ? LINK_WINDOW_UNUSED_MS * NS_PER_MS : LOOK_APART_US * NS_PER_US))
         return;
-    count_in_flight(window, now);
+    uint64_t written = count_in_flight(window, now), gone = window->granted - window->refunded;
+    window->looked_at = env_now(env); /* Or a long look would be followed by the next at once. */
     bool waited = window->watcher != NULL;
     int64_t behind_uploads = now < acks_late_until ? CONN_UPLOAD_QUEUE_MS * NS_PER_MS : 0;
     struct link_look look = {.waited = waited,
                              .now = now,
                              .wall = env_wall(env),
-                             .delivered = window->granted - MIN(window->granted, window->in_flight),
-                             .in_flight = window->in_flight,
+                             .delivered = gone - MIN(gone, window->in_flight),
+                             .in_flight = written,
+                             .lost = window->lost,
                              .round_trip = window->round_trip + behind_uploads};
 
     link_window_adapt(&window->size, &look);
     if (window->key == UPLINK)
         uplink_rate = window->size.rate;
-    if (waited && window->in_flight > 0)
+    if (waited && written > 0)
         full_until = now + FULL_MS * NS_PER_MS;
 }
 
@@ -230,7 +246,8 @@ static void grant_step(struct conn_window *window, struct waiter *waiter)
     sender->granted_at = window->granted;
     if (sender->listed)
         return;
-    sender->moved_at = env_now(waiter->env);
+    if (!sender->stalled)
+        sender->moved_at = env_now(waiter->env);
     sender->listed = true;
     sender->next = window->flying;
     window->flying = sender;
@@ -284,7 +301,9 @@ WAITS int conn_window_await_step(struct conn_sender *sender, struct flow flow, i
                           .env = &sender->conn->kernel->env,
                           .sender = sender};
     pthread_mutex_lock(&window->lock);
-    uint32_t step = link_window_step_bytes(&window->size);
+    /* A node's steps must not shrink with its rate, which they would lower further in the uplink's rounds. */
+    uint32_t step =
+        window->key == UPLINK ? link_window_step_bytes(&window->size) : link_window_part_bytes(&window->size);
     self.bytes =
         *io_bytes < step + step / 2 ? (uint32_t)*io_bytes : step; /* No write for a small remainder. */
     fair_queue_push(&window->waiting, &self.turn, flow, self.bytes * COST_PER_BYTE);
@@ -294,7 +313,7 @@ WAITS int conn_window_await_step(struct conn_sender *sender, struct flow flow, i
         grant_step(window, &self);
     }
     if (rc != 0)
-        sender->reserved = 0;
+        conn_window_finish_step(sender, 0);
     if (window->watcher == &self) {
         window->watcher = (struct waiter *)fair_queue_peek(&window->waiting, FAIR_ALL_CLASSES);
         if (window->watcher)
@@ -311,7 +330,11 @@ WAITS int conn_window_await_step(struct conn_sender *sender, struct flow flow, i
     return rc;
 }
 
-void conn_window_finish_step(struct conn_sender *sender)
+void conn_window_finish_step(struct conn_sender *sender, size_t written)
 {
+    uint32_t reserved = sender->reserved;
+
+    if (reserved > written)
+        sender->window->refunded += reserved - written;
     sender->reserved = 0;
 }

@@ -13,11 +13,13 @@ struct conn_sender {
     struct conn_window *window;
     struct conn *conn;
     struct conn_sender *next; /* Among those that have bytes in flight. */
-    bool listed;
+    bool listed, counts, stalled;
     _Atomic uint32_t reserved; /* Bytes of a step that is not yet written. */
     uint32_t step_bytes;       /* Of the last step. */
     uint64_t granted_at;       /* The window's count of granted bytes after this sender's last step. */
-    uint64_t acked, in_flight;
+    uint64_t acked, lost;
+    uint32_t unacked;
+    uint32_t excused; /* Of these, what it had when it last ceased to count. */
     int64_t slow_until;
     int64_t moved_at; /* When the peer last acknowledged something. */
 };
@@ -31,7 +33,7 @@ void conn_window_leave(struct conn_sender *sender); /* Before the socket closes.
  * conn_window_finish_step() follows the write. -ECANCELED. */
 WAITS int conn_window_await_step(struct conn_sender *sender, struct flow flow, int64_t deadline,
                                  size_t *io_bytes);
-void conn_window_finish_step(struct conn_sender *sender);
+void conn_window_finish_step(struct conn_sender *sender, size_t written);
 
 /* True if uploads at this rate may fill the link towards this machine while windows are full. The caller then keeps
  * their queue short, and the windows allow for acknowledgements that wait in it. */

@@ -93,7 +93,6 @@ static void finish_sample(struct link_uploads *uploads, int64_t now)
         }
     }
     uploads->sample_at = now;
-    uploads->rate = total;
     if (uploads->cut_at == 0 || now - uploads->cut_at >= FORGET_MS * NS_PER_MS)
         uploads->full_rate = fmax(RATE_MIN, total);
     uploads->full_rate =
@@ -147,15 +146,19 @@ void link_uploads_note_report(struct link_uploads *uploads, int64_t now, uint32_
                               uploader->filling_from + FILLING_MAX_MS * NS_PER_MS);
 }
 
-double link_uploads_outnumbered(struct link_uploads *uploads, uint32_t project)
+struct link_upload_totals link_uploads_totals(struct link_uploads *uploads, uint32_t project)
 {
-    uint32_t own = find_uploader(uploads, project)->senders, most = own;
+    struct link_upload_totals totals = {.outnumbered = 1};
+    uint32_t own = find_uploader(uploads, project)->senders;
 
-    for (const struct link_uploader *other = uploads->projects; other < uploads->projects + LINK_UPLOADERS;
-         other++)
-        if (other->senders > most)
-            most = other->senders;
-    return own == 0 ? 1 : (double)most / own;
+    for (const struct link_uploader *each = uploads->projects; each < uploads->projects + LINK_UPLOADERS;
+         each++) {
+        totals.rate += each->rate;
+        totals.senders += each->senders;
+        if (own > 0)
+            totals.outnumbered = fmax(totals.outnumbered, (double)each->senders / own);
+    }
+    return totals;
 }
 
 int64_t link_uploads_paused_until(struct link_uploads *uploads, uint32_t project)

@@ -31,8 +31,7 @@ struct link_uploader {
 struct link_uploads {
     struct link_uploader projects[LINK_UPLOADERS];
     int64_t sample_at, cut_at;
-    _Atomic double rate; /* Of all projects. May be read at any time. */
-    double full_rate;    /* Of all projects, when the present limits began. */
+    double full_rate; /* Of all projects, when the present limits began. */
 };
 
 /* What a connection reports once in LINK_UPLOAD_SAMPLE_MS. */
@@ -42,11 +41,16 @@ struct link_upload_report {
     uint64_t free_bytes; /* In its receive buffer. */
 };
 
+struct link_upload_totals {
+    double rate; /* Of all projects. */
+    uint32_t senders;
+    double outnumbered; /* The most connections of any project, as a multiple of one project's. */
+};
+
 void link_uploads_note_read(struct link_uploads *uploads, int64_t now, uint32_t project, uint64_t bytes);
 void link_uploads_note_report(struct link_uploads *uploads, int64_t now, uint32_t project,
                               const struct link_upload_report *report);
-/* The connections of the project that has the most, as a multiple of this project's. */
-double link_uploads_outnumbered(struct link_uploads *uploads, uint32_t project);
+struct link_upload_totals link_uploads_totals(struct link_uploads *uploads, uint32_t project);
 /* A reader first waits for this time, which may move on meanwhile. */
 int64_t link_uploads_paused_until(struct link_uploads *uploads, uint32_t project);
 /* Then it pays for its bytes. Returns when it may go on, or 0 if the project has no limit. */

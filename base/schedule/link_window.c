@@ -26,7 +26,7 @@ enum {
     PROBE_MS = 80
 };
 
-static const double FIRST_GROWTH = 0.1, CORRECTION = 0.5;
+static const double FIRST_GROWTH = 0.1, CORRECTION = 0.5, LOST_PART = 0.1;
 /* A probe doubles the window. Such a gain in rate shows that others hold most of the queue. */
 static const double PROBE_GAIN = 1.4, EXTRA_QUEUE_DECAY = 0.6;
 
@@ -53,14 +53,18 @@ static void set_limit(struct link_window *window, double bytes)
     window->limit = fmin(BYTES_MAX, fmax(STEP_BYTES_MIN, bytes));
 }
 
-static void finish_period(struct link_window *window, const struct link_look *look)
+static void finish_period(struct link_window *window, uint64_t lost)
 {
-    double rate = bytes_per_ns(window->period), on_path = rate * (double)look->round_trip;
+    double rate = bytes_per_ns(window->period), on_path = rate * (double)window->round_trip;
     double queue = (double)window->least_in_flight - on_path;
     double wanted = QUEUE_BYTES + rate * QUEUE_US * NS_PER_US + window->extra_queue;
 
     window->rate = rate;
-    if (queue > 0) {
+    /* A small queue overflows before it can stand. */
+    if ((double)(lost - window->lost) > LOST_PART * (double)window->period.bytes) {
+        window->growth = 0;
+        set_limit(window, CORRECTION * window->limit);
+    } else if (queue > 0) {
         window->growth = 0;
         set_limit(window, window->limit + CORRECTION * fmin(window->limit, wanted - queue));
     } else {
@@ -71,6 +75,8 @@ static void finish_period(struct link_window *window, const struct link_look *lo
     }
     window->period = (struct link_rate){0};
     window->least_in_flight = UINT64_MAX;
+    window->round_trip = 0;
+    window->lost = lost;
 }
 
 /* Plain TCP takes whatever we yield. Beside it, a short queue is out of reach, and the window competes instead. */
@@ -97,7 +103,7 @@ static void follow_senders(struct link_window *window, const struct link_look *l
     double rate = bytes_per_ns(since), usual = rate * (double)(look->round_trip + UNUSED_US * NS_PER_US);
 
     window->rate = fmax(rate, window->rate / 2);
-    if ((double)look->in_flight > usual + QUEUE_BYTES)
+    if ((double)look->in_flight > usual + QUEUE_BYTES + 1.5 * link_window_part_bytes(window))
         set_limit(window, fmin(window->limit, fmax((double)look->in_flight, window->limit / 2)));
     else
         set_limit(window, fmax(window->limit, usual));
@@ -117,8 +123,10 @@ static void follow_queue(struct link_window *window, const struct link_look *loo
     window->probing = probing;
     if (look->in_flight < window->least_in_flight)
         window->least_in_flight = look->in_flight;
-    if (window->period.ns >= PERIOD_MS * NS_PER_MS + look->round_trip)
-        finish_period(window, look);
+    if (look->round_trip > window->round_trip)
+        window->round_trip = look->round_trip;
+    if (window->period.ns >= PERIOD_MS * NS_PER_MS + window->round_trip)
+        finish_period(window, look->lost);
 }
 
 void link_window_adapt(struct link_window *window, const struct link_look *look)
@@ -138,6 +146,7 @@ void link_window_adapt(struct link_window *window, const struct link_look *look)
         return;
     }
     window->probing = false;
+    window->lost = look->lost;
     follow_senders(window, look, since);
 }
 
@@ -146,9 +155,13 @@ uint64_t link_window_bytes(const struct link_window *window)
     return (uint64_t)(window->probing ? 2 * window->limit : window->limit);
 }
 
+uint32_t link_window_part_bytes(const struct link_window *window)
+{
+    return (uint32_t)fmin(STEP_BYTES_MAX, fmax(STEP_BYTES_MIN, window->limit / STEPS));
+}
+
 uint32_t link_window_step_bytes(const struct link_window *window)
 {
-    double bytes = fmin(window->limit / STEPS, window->rate * STEP_US * NS_PER_US);
-
-    return (uint32_t)fmin(STEP_BYTES_MAX, fmax(STEP_BYTES_MIN, bytes));
+    return (uint32_t)fmin(link_window_part_bytes(window),
+                          fmax(STEP_BYTES_MIN, window->rate * STEP_US * NS_PER_US));
 }

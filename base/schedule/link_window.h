@@ -26,8 +26,10 @@ struct link_window {
 
     int64_t seen_at;
     uint64_t delivered;
+    uint64_t lost; /* When this period began. */
     struct link_rate period;
     uint64_t least_in_flight; /* In this period. */
+    int64_t round_trip;       /* The longest in this period. */
 
     bool probing;
     bool gained;                   /* In the last probe. */
@@ -40,7 +42,7 @@ struct link_look {
     int64_t now;
     int64_t
         wall; /* All windows of a cluster probe at the same time, so that none gains by that from another. */
-    uint64_t delivered; /* Since the window began. */
+    uint64_t delivered, lost; /* Since the window began. */
     uint64_t in_flight;
     int64_t round_trip; /* Without queues. */
 };
@@ -48,6 +50,8 @@ struct link_look {
 void link_window_init(struct link_window *window);
 void link_window_adapt(struct link_window *window, const struct link_look *look);
 uint64_t link_window_bytes(const struct link_window *window);
-uint32_t link_window_step_bytes(const struct link_window *window); /* The most for one write. */
+uint32_t link_window_part_bytes(const struct link_window *window); /* The most for one sender at once. */
+uint32_t link_window_step_bytes(
+    const struct link_window *window); /* The same, and at most a moment of the rate. */
 
 #endif

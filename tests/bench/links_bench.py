@@ -96,7 +96,8 @@ class Site:
             idle = requests.stop()['write']
         with small.SmallRequests(self.kinds) as settling, small.SmallRequests(self.kinds) as requests:
             streams = [Stream(self.modest, **options) for options in modest]
-            streams += [Stream(self.greedy, **options) for options in greedy]
+            # Uploads of one size would all begin together, and leave the links between the nodes idle meanwhile.
+            streams += [Stream(self.greedy, upload_mib=4 + i % 5, **options) for i, options in enumerate(greedy)]
             with transferring(transfer, streams):
                 settling.start()
                 time.sleep(SETTLE_S)
@@ -115,7 +116,7 @@ class Site:
 def list_cases(site):
     """Yields a name, the links, and the arguments of Site.measure()."""
     machines, first, others = site.rack.machines, site.first, site.others
-    one, coded = [{'upload_mib': 8}], [{'upload_mib': 8, 'container': 'ec'}]
+    one, coded = [{}], [{'container': 'ec'}]
     yield 'uploads, bands', wired(machines, 100, bands=True), (Stream.upload, [], one * 32, others[0])
     yield 'uploads, one queue', wired(machines, 100), (Stream.upload, [], one * 32, others[0])
     yield 'coded uploads', wired(machines, 100), (Stream.upload, [], coded * 10, others[0])

@@ -42,7 +42,7 @@ WAITS static int send_step(int sender, int64_t patience_ns)
                                     env_now(&conns[sender].kernel->env) + patience_ns, &bytes);
 
     sockets[sender].unacked += rc == 0 ? (uint32_t)bytes : 0;
-    conn_window_finish_step(&senders[sender]);
+    conn_window_finish_step(&senders[sender], rc == 0 ? bytes : 0);
     return rc;
 }
 
@@ -69,6 +69,11 @@ WAITS static void count_bytes_in_flight(struct env *env, void *arg)
     sockets[1].unacked = 0; /* These overtake the first sender's. */
     assert_int_equal(look(env), 0);
 
+    uint32_t backlog = sockets[0].unacked; /* Does not count again with the next step. */
+    assert_int_equal(send_step(0, 0), 0);
+    assert_in_range(look(env), sockets[0].unacked - backlog, sockets[0].unacked - backlog / 2);
+    sockets[0].unacked = 0;
+
     sockets[2].peer_window = 0; /* A slow reader, also once it has room again. */
     assert_int_equal(send_step(2, 0), 0);
     assert_int_equal(look(env), 0);
@@ -79,8 +84,11 @@ WAITS static void count_bytes_in_flight(struct env *env, void *arg)
     assert_int_equal(send_step(1, 0), 0); /* A dead peer. */
     assert_int_equal(look(env), sockets[1].unacked);
     sockets[1].acked = senders[1].acked;
-    count_in_flight(windows, env_now(env) + (STALL_MS + 1) * NS_PER_MS);
-    assert_int_equal(windows->in_flight, 0);
+    senders[1].moved_at -= (STALL_MS + 1) * NS_PER_MS;
+    assert_int_equal(look(env), 0);
+    assert_int_equal(send_step(1, 0), 0);
+    sockets[1].acked = senders[1].acked;
+    assert_int_equal(look(env), 0);
     leave_all();
 }
 

@@ -140,11 +140,27 @@ static void window__competes_with_foreign_traffic_only_while_that_lasts(void **s
             .queue_ms < 4);
 }
 
+static void window__shrinks_when_a_small_queue_overflows(void **state)
+{
+    struct link_window window;
+
+    (void)state;
+    link_window_init(&window);
+    for (uint64_t ms = 1; ms < 400; ms++)
+        link_window_adapt(&window, &(struct link_look){.waited = true,
+                                                       .now = (int64_t)ms * NS_PER_MS,
+                                                       .wall = 100 * NS_PER_MS,
+                                                       .delivered = 600 * ms,
+                                                       .lost = 200 * ms});
+    assert_true(link_window_bytes(&window) <= 8192);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(window__fills_any_link_behind_a_short_queue),
         cmocka_unit_test(window__shares_a_link_with_others),
+        cmocka_unit_test(window__shrinks_when_a_small_queue_overflows),
         cmocka_unit_test(window__takes_no_jitter_for_a_queue),
         cmocka_unit_test(window__competes_with_foreign_traffic_only_while_that_lasts),
     };
