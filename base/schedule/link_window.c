@@ -15,6 +15,7 @@ enum {
     STEP_BYTES_MIN = 4096,
     STEP_BYTES_MAX = 1024 * 1024,
     FIRST_BYTES = 128 * 1024,
+    BYTES_MIN = 2 * STEP_BYTES_MIN + 1, /* So that a lost step can be overtaken. */
     BYTES_MAX = 256 * 1024 * 1024,
     /* The standing queue to aim at. Its fixed part makes the windows on one link converge to equal rates. */
     QUEUE_BYTES = 6 * 1024,
@@ -50,7 +51,7 @@ static void add_to_rate(struct link_rate *rate, struct link_rate more)
 
 static void set_limit(struct link_window *window, double bytes)
 {
-    window->limit = fmin(BYTES_MAX, fmax(STEP_BYTES_MIN, bytes));
+    window->limit = fmin(BYTES_MAX, fmax(BYTES_MIN, bytes));
 }
 
 static void finish_period(struct link_window *window, uint64_t lost)

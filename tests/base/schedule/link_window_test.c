@@ -152,7 +152,7 @@ static void window__shrinks_when_a_small_queue_overflows(void **state)
                                                        .wall = 100 * NS_PER_MS,
                                                        .delivered = 600 * ms,
                                                        .lost = 200 * ms});
-    assert_true(link_window_bytes(&window) <= 8192);
+    assert_true(link_window_bytes(&window) <= 10000);
 }
 
 int main(void)
