@@ -9,7 +9,11 @@ enum {
     RPC_TINY_HEAD_BYTES = 16 * 1024,
     RPC_SHORT_BYTES = 64 * 1024 /* Holds a row with its metadata and inline data. */
 };
-enum { RPC_PING_LINK_SHARED = 1 }; /* A bit of a ping's epoch, which asks the peer to pace its bulk frames. */
+/* Bits of a ping's epoch. */
+enum {
+    RPC_PING_LINK_SHARED = 1, /* Asks the peer to pace its bulk frames. */
+    RPC_PING_LINK_FULL = 2    /* Tells the peer why answers are late. */
+};
 
 static inline uint32_t rpc_frame_bytes(const struct rpc_frame *frame)
 {

@@ -144,6 +144,7 @@ struct rpc {
     struct rpc_peer    **peers;                    /* Hash table by node id, open addressing. */
     uint32_t             peers_count, peers_capacity;
     uint32_t             serving;
+    int64_t              congested_until;
     struct rpc_serving  *serving_first;
     bool                 refusing;                 /* No handler is started any more. */
     struct waitq         idle_q;                   /* Wakes when the last handler ended, then. */

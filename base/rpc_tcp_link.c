@@ -9,11 +9,13 @@
 
 #include "base/bytes.h"
 #include "base/schedule/conn_bulk.h"
+#include "base/schedule/conn_window.h"
 #include "base/conn_paced.h"
 #include "base/conn_tcp.h"
 #include "base/counter.h"
 #include "base/schedule/flow_usage.h"
 #include "base/log.h"
+#include "base/rpc_congestion.h"
 #include "base/rpc_order.h"
 #include "base/rpc_tcp_private.h"
 
@@ -58,7 +60,8 @@ struct link {
     /* The reader's. */
     uint8_t *input, *scratch;
     size_t at, end, scratch_size;
-    int64_t tell_at;  /* When it may next ask the peer to pace. */
+    int64_t
+        tell_at; /* When it may next tell the peer that the link is shared (bulk), or full (interactive). */
     size_t step_read; /* Bytes since it last yielded. */
     /* What waits to be written. */
     struct rpc_quota frames, bytes;
@@ -279,6 +282,18 @@ static int push_ping(struct link *link, uint64_t flags)
     return rc;
 }
 
+/* Neither node may blame a drive for the link's queue. */
+static void tell_of_full_link(struct link *link)
+{
+    int64_t now = env_now(link->tcp->env);
+
+    if (link->bulk || now < link->tell_at || !conn_window_link_is_full(now))
+        return;
+    rpc_note_congestion(link->tcp->rpc);
+    if (push_ping(link, RPC_PING_LINK_FULL) == 0)
+        link->tell_at = now + TELL_MS * NS_PER_MS;
+}
+
 static WAITS void writer_task(void *arg)
 {
     struct link *link = arg;
@@ -289,6 +304,7 @@ static WAITS void writer_task(void *arg)
     enter_link_task(link, &self);
     while (rc == 0 && !link->closed) {
         if (link->queue.count > 0) {
+            tell_of_full_link(link);
             rc = write_some(link);
             continue;
         }
@@ -318,6 +334,8 @@ static WAITS int finish_bulk_read(struct link *link, size_t bytes)
 
 static void observe_arrival(struct link *link, const struct rpc_header *header)
 {
+    if (header->kind == RPC_PING && (header->epoch & RPC_PING_LINK_FULL))
+        rpc_note_congestion(link->tcp->rpc);
     if (header->kind != RPC_PING)
         conn_note_flow(link->conn, flow_of_transfer(header->flow, header->head_size + header->payload_size),
                        header->payload_size);

@@ -121,6 +121,11 @@ void conn_window_leave(struct conn_sender *sender)
     pthread_mutex_unlock(&windows_lock);
 }
 
+bool conn_window_link_is_full(int64_t now)
+{
+    return now < full_until;
+}
+
 bool conn_window_note_uploads(int64_t now, double bytes_per_s)
 {
     if (now >= full_until || bytes_per_s < UPLOADS_PART * uplink_rate * NS_PER_S)

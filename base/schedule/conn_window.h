@@ -35,6 +35,7 @@ WAITS int conn_window_await_step(struct conn_sender *sender, struct flow flow, i
                                  size_t *io_bytes);
 void conn_window_finish_step(struct conn_sender *sender, size_t written);
 
+bool conn_window_link_is_full(int64_t now); /* Senders have waited for some window lately. */
 /* True if uploads at this rate may fill the link towards this machine while windows are full. The caller then keeps
  * their queue short, and the windows allow for acknowledgements that wait in it. */
 bool conn_window_note_uploads(int64_t now, double bytes_per_s);

@@ -1,6 +1,7 @@
 /* storage/blob/blob_delay.c - see blob_delay.h. */
 #include "storage/blob/blob_delay.h"
 
+#include "base/rpc_congestion.h"
 #include "storage/blob/blob_private.h"
 
 enum {
@@ -19,6 +20,7 @@ void blob_note_delay(struct blob_client *client, uint32_t node, int64_t sent_at,
         *delay = (struct blob_delay){.longest = took, .until = until};
     if (until > all->any.until)
         all->any = *delay;
+    pace_note_full_link(client->paces, rpc_congested_until(client->rpc));
     if (!pace_task_yields() && took >= QUEUED_MS * NS_PER_MS && blob_link_extra_time(client))
         pace_note_full_link(client->paces, done_at + RECENT_S * NS_PER_S);
 }

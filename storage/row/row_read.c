@@ -5,6 +5,7 @@
  * silent, the others are asked as well; what then is the highest is written back
  * under its own ballot until a quorum has it, and if that is refused, it is
  * settled by prepare and accept under a new ballot. */
+#include "base/rpc_congestion.h"
 #include "base/counter.h"
 #include "storage/device/mutant.h"
 #include "storage/row/row_pieces.h"
@@ -74,6 +75,7 @@ WAITS static int on_reply(struct reading *r, const struct rpc_reply *reply, int6
 
     r->open &= ~bit;
     r->now = env_now(r->target->client->env);
+    pace_note_full_link(r->target->client->paces, rpc_congested_until(r->target->client->rpc));
     if (reply->code == 0)
         pace_took(r->target->client->paces, r->target->device[replica], PACE_ROW_READ, r->now - r->sent_at[replica], r->now);
     if (reply->code == -E_STALE || reply->code == -E_EPOCH)
