@@ -58,6 +58,7 @@ static struct conn_window *windows;
 static pthread_mutex_t windows_lock = PTHREAD_MUTEX_INITIALIZER; /* A leaf. */
 static _Atomic int64_t full_until, acks_late_until;
 static _Atomic double uplink_rate;
+static _Atomic uint32_t uplink_step;
 
 static struct conn_window **find_window(uint64_t key)
 {
@@ -154,13 +155,14 @@ static int64_t read_socket(struct conn_window *window, struct conn_sender *sende
     sender->unacked = progress.unacked;
     sender->excused = MIN(progress.unacked, sender->excused - sender->excused / EXCUSED_LOOKS);
     /* A slow reader's bytes wait for room at the peer, and its kernel is slow to acknowledge them. */
-    if (progress.unacked > progress.peer_window)
+    bool is_shut = progress.peer_window < progress.segment_bytes;
+    if (progress.unacked > progress.peer_window && (is_shut || now < sender->slow_until))
         sender->slow_until = now + SLOW_READER_MS * NS_PER_MS;
     sender->stalled = now - sender->moved_at > STALL_MS * NS_PER_MS;
     /* Any peer may delay its acknowledgement of a single segment. */
     if (reserved > 0 || progress.unacked > progress.segment_bytes)
         sender->counts = now >= sender->slow_until && !sender->stalled;
-    else if (progress.unacked < sender->step_bytes)
+    else if (window->key == UPLINK && progress.unacked < sender->step_bytes) /* A node has one path. */
         window->delivered_to = MAX(window->delivered_to, sender->granted_at);
     return progress.round_trip_min;
 }
@@ -294,6 +296,16 @@ static WAITS int await_grant(struct conn_window *window, struct waiter *self, in
     }
 }
 
+/* A node's steps must not shrink with its rate, which they would lower further in the uplink's rounds. */
+static uint32_t choose_step(const struct conn_window *window)
+{
+    uint32_t part = link_window_part_bytes(&window->size), next = uplink_step;
+
+    if (window->key != UPLINK)
+        return next > 0 && next < part ? next : part;
+    return uplink_step = link_window_step_bytes(&window->size);
+}
+
 WAITS int conn_window_await_step(struct conn_sender *sender, struct flow flow, int64_t deadline,
                                  size_t *io_bytes)
 {
@@ -306,9 +318,7 @@ WAITS int conn_window_await_step(struct conn_sender *sender, struct flow flow, i
                           .env = &sender->conn->kernel->env,
                           .sender = sender};
     pthread_mutex_lock(&window->lock);
-    /* A node's steps must not shrink with its rate, which they would lower further in the uplink's rounds. */
-    uint32_t step =
-        window->key == UPLINK ? link_window_step_bytes(&window->size) : link_window_part_bytes(&window->size);
+    uint32_t step = choose_step(window);
     self.bytes =
         *io_bytes < step + step / 2 ? (uint32_t)*io_bytes : step; /* No write for a small remainder. */
     fair_queue_push(&window->waiting, &self.turn, flow, self.bytes * COST_PER_BYTE);

@@ -24,7 +24,7 @@ static void join_all(struct env *env)
     for (int i = 0; i < SENDERS; i++) {
         conns[i].kernel = kernel_of(env);
         sockets[i] = (struct tcp_progress){.peer_window = ROOM_BYTES, .segment_bytes = SEGMENT_BYTES};
-        conn_window_join_node(&senders[i], &conns[i], 7);
+        conn_window_join_uplink(&senders[i], &conns[i]);
     }
 }
 
