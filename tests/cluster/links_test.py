@@ -71,5 +71,6 @@ with rack:
     with report.test('uploads leave a short queue at the switch before the other nodes'):
         check_short_queue(rack.others(first), Stream.upload, [Stream(greedy) for _ in range(16)])
     with report.test('no drive is called slow'):
-        check([line for machine in rack.machines for line in machine.log().splitlines() if 'device.slow ' in line] == [])
+        lines = [line for machine in rack.machines for line in machine.log().splitlines()]
+        check([line for line in lines if 'device.slow ' in line] == [])
 report.exit()

@@ -64,7 +64,7 @@ def wired(machines, mbit, bands=False, queue_ms=20):
 
 @contextlib.contextmanager
 def detour(machine, others):
-    """The devices 'near' and 'far' join the machine with the machines 'others', or with the clients if there are none."""
+    """The devices 'near' and 'far' join the machine with the machines 'others', or else with the clients."""
     inside, rule = ('ip', '-n', machine.link), ('iif', 'br0' if others else 'lo', 'table', '7')
     run('ip', 'link', 'set', 'near', 'netns', machine.link)
     run(*inside, 'link', 'set', 'near', 'up')
