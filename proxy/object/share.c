@@ -324,7 +324,8 @@ static int choose_range(const struct object_put *put, struct blob_share *io_blob
     io_blobs->count = count;
     if (covered < *io_offset + put->announced)
         return -E_CORRUPT;
-    if (kept > SPAN_KEEPS_MAX * put->announced)
+    /* A quota counts the range alone, so there the part may keep nothing else. */
+    if (kept > (put->room == UINT64_MAX ? SPAN_KEEPS_MAX : 1) * put->announced)
         return -EXDEV;
     return count > SPANS_MAX || count > SPANS_EACH + SPANS_SPARE / put->part ? -E_LIMIT : 0;
 }

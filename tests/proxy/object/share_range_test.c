@@ -260,6 +260,23 @@ static void range__is_refused_where_sharing_is_unsafe(struct object_cluster *f)
     container_unref(c);
 }
 
+static void range__keeps_no_more_than_a_quota_counts(struct object_cluster *f)
+{
+    struct container *c = with_source_in_parts(f, CHECKSUM_NONE);
+    struct object source = read_object(f, c, "source");
+    uint64_t quota = 100 * (uint64_t)SIZE;
+    struct upload u;
+
+    assert_int_equal(account_update(f->service, c->account, &(struct config_changes){.quota_bytes = &quota},
+                                    f->soon, &f->arena, NULL),
+                     0);
+    begin(f, c, "copy", CHECKSUM_NONE, false, &u);
+    row_cluster_quiet(f->rows);
+    assert_int_equal(share_part(&u, 1, c, &source, 1, PART - 1), -EXDEV);
+    assert_int_equal(share_part(&u, 1, c, &source, PART, PART), 0);
+    container_unref(c);
+}
+
 static void range__of_a_high_part_number_has_few_spans(struct object_cluster *f)
 {
     struct container *c = object_cluster_container(f, "box", VERSIONING_OFF);
@@ -393,6 +410,7 @@ int main(void)
         OBJECT_CASE(range__goes_with_an_abort_or_a_newer_part),
         OBJECT_CASE(range__that_is_a_stored_part_is_not_read),
         OBJECT_CASE(range__is_refused_where_sharing_is_unsafe),
+        OBJECT_CASE(range__keeps_no_more_than_a_quota_counts),
         OBJECT_CASE(range__of_a_high_part_number_has_few_spans),
         OBJECT_CASE(range__moves_to_another_policy_as_bytes_of_its_own),
         OBJECT_CASE(range__follows_the_successor_of_a_policy_that_is_being_removed),
