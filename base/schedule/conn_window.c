@@ -303,7 +303,9 @@ static uint32_t choose_step(const struct conn_window *window)
 
     if (window->key != UPLINK)
         return next > 0 && next < part ? next : part;
-    return uplink_step = link_window_step_bytes(&window->size);
+    next = link_window_step_bytes(&window->size);
+    uplink_step = next;
+    return next;
 }
 
 WAITS int conn_window_await_step(struct conn_sender *sender, struct flow flow, int64_t deadline,
