@@ -41,6 +41,7 @@ class Queue:
             return
         self.system.run('--op=put', '--prefix=q', f'--size={len(BODY)}', f'--start={self.head + DEPTH}',
                         f'--count={deleted - self.head}', '--concurrency=64')
+        self.bucket.client.close()
         for start in range(self.head, deleted, BATCH):
             self.bucket.delete_all(map(self.name_of, range(start, min(start + BATCH, deleted))))
         self.head = deleted
@@ -53,6 +54,7 @@ class Queue:
         self.head += 1
 
     def take_turn(self) -> Line:
+        self.bucket.client.close()   # The server ends an idle connection.
         began = time.monotonic()
         for cycles in itertools.count(1):
             self.cycle()
