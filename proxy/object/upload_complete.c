@@ -461,6 +461,21 @@ WAITS static void parts_trim(struct completion *c)
     arena_done(&arena);
 }
 
+/* New settings have refused the only try so far. The next call would not know that, and without versions it could not tell
+ * once another write has come. So the upload opens again, whatever the settings are by now. */
+WAITS static int reopen_if_stale(struct completion *c, const struct upload_state *u, struct ballot mine, int rc)
+{
+    struct name_work *w = c->w;
+    struct ballot     config = w->held.shard.config;
+
+    if (rc != -E_STALE || w->container->config->versioning != VERSIONING_OFF)
+        return rc;
+    w->held.shard.config = (struct ballot) { 0 };
+    (void)upload_swap(w, c->id, u->upload, SLICE_NONE, &mine, NULL);   /* Else the decision stands. */
+    w->held.shard.config = config;
+    return rc;
+}
+
 /* Judges, decides, and carries it out; again while others change the object. '*u' is OPEN. */
 WAITS static int decide_and_take(struct completion *c, struct upload_state *u, struct error *err)
 {
@@ -486,20 +501,21 @@ WAITS static int decide_and_take(struct completion *c, struct upload_state *u, s
             return back ? back : rc;
         }
         if (rc)
-            return rc;
+            return mine ? reopen_if_stale(c, u, ballot, rc) : rc;
         if (w->container->config->versioning != VERSIONING_OFF)
             version_stamp(w, &head, c->meta, c->version);
         upload.state = RS__UPLOAD__STATE__COMPLETING;
         upload.state_us = service_now_us(w->service);
         upload.head_time = head.row.ballot.time;
         upload.head_node = head.row.ballot.node;
+        struct ballot before = ballot;
         rc = upload_swap(w, c->id, &upload, c->packed, &ballot, err);
         if (rc)
-            return rc;
+            return mine ? reopen_if_stale(c, u, before, rc) : rc;
         mine = c->decided = true;
         rc = head_take(w, &head, c->id, c->meta, c->packed, c->stored, err);
         if (rc != -EAGAIN)
-            return rc;
+            return reopen_if_stale(c, u, ballot, rc);
         rc = work_again(w, tries, err);
         if (rc)
             return rc;

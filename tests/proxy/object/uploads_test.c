@@ -138,6 +138,46 @@ static void complete__beside_a_change_of_settings_leaves_no_upload(struct object
     container_unref(c);
 }
 
+/* Enables versioning when the completion is decided, before the object is made. */
+static int change_before_object(void *ctx, const struct rpc_request *request, struct rpc_message *reply, struct error *err)
+{
+    const Rs__RowAcceptRequest *accept = (const Rs__RowAcceptRequest *)request->message->head;
+    struct upload              *u = ending.upload;
+
+    if (!slice_equal(pb_slice(accept->name), SLICE("o")))
+        return ending.real.handler(ctx, request, reply, err);
+    ending.upload = NULL;
+    if (u) {
+        container_unref(object_cluster_switch(u->f, container_ref(u->c), VERSIONING_ENABLED));
+        event_set(&ending.changed);
+    }
+    assert_int_equal(event_wait(&ending.changed, TASK_FOREVER), 0);
+    return ending.real.handler(ctx, request, reply, err);
+}
+
+static void complete__refused_by_new_settings_is_judged_anew(struct object_cluster *f)
+{
+    struct container  *c = object_cluster_container(f, "box", VERSIONING_OFF);
+    struct rpc_method *accept = &f->rows->rpc->methods[METHOD_ROW_ACCEPT];
+    struct upload      u;
+
+    begin(f, c, "o", 0, false, &u);
+    body(&u, 5);
+    ending.real = *accept;
+    ending.upload = &u;
+    event_clear(&ending.changed);
+    accept->handler = change_before_object;
+    assert_int_equal(complete(&u), -E_STALE);
+    row_cluster_quiet(f->rows);
+    *accept = ending.real;
+    container_unref(c);
+    u.c = c = object_cluster_open(f, "box");
+    assert_int_equal(object_cluster_put(f, c, "o", 1, 10, NULL, NULL), 0);
+    assert_int_equal(complete(&u), 0);
+    assert_int_equal(object_cluster_check(f, c, "o", NULL, 5, 2 * PART + LAST), 0);
+    container_unref(c);
+}
+
 static void set_lock_days(struct object_cluster *f, struct container *c, uint32_t days)
 {
     struct lock_config lock = { .mode = LOCK_GOVERNANCE, .days = days };
@@ -529,6 +569,7 @@ int main(void)
         cmocka_unit_test(complete__decided_before_versions_were_kept_keeps_what_it_replaces),
         TEST_CASE("copy__leaves_no_lock_or_parts_to_its_next_try", .on_objects = copied_under_old_settings),
         OBJECT_CASE(complete__beside_a_change_of_settings_leaves_no_upload),
+        OBJECT_CASE(complete__refused_by_new_settings_is_judged_anew),
         TEST_CASE("bucket__name_belongs_to_one_account", .on_objects = buckets),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
