@@ -461,8 +461,8 @@ WAITS static void parts_trim(struct completion *c)
     arena_done(&arena);
 }
 
-/* New settings have refused the only try so far. The next call would not know that, and without versions it could not tell
- * once another write has come. So the upload opens again, whatever the settings are by now. */
+/* After -E_STALE, only this call knows that its decision has made no object. Without versions, the next call cannot tell
+ * that once another write has come. So the upload opens again, whatever the settings are by now. */
 WAITS static int reopen_if_stale(struct completion *c, const struct upload_state *u, struct ballot mine, int rc)
 {
     struct name_work *w = c->w;
