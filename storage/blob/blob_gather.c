@@ -3,8 +3,9 @@
  * In order of arrival, the chunks of parallel uploads would alternate, and a hard disk would later seek for each.
  *
  * A drive that seeks holds chunks in memory until they make a run: no chunk is durable before its fragment's sync
- * anyway. That would slow a quick drive down, so such a drive reserves the run's places, and writes each chunk at once.
- * A quick drive may well be hard disks behind a write cache. */
+ * anyway. So long a wait would leave a quick drive idle, or one with a lone writer. These hold only a *piece* of the
+ * run, which is enough for an efficient write. A quick drive also reserves the run's places, because the drive may
+ * well be hard disks behind a write cache. */
 #include <assert.h>
 #include <stdlib.h>
 
@@ -13,6 +14,8 @@
 #include "storage/blob/blob_store_private.h"
 
 enum { ROOM_TIMES = 8 }; /* A drive needs room for this multiple of what it holds or reserves. */
+enum { PIECE_CHUNKS = 4 };
+static_assert(VOLUME_RUN_CHUNKS % PIECE_CHUNKS == 0, "a piece lies within one run");
 
 struct held_chunk {
     struct volume_chunk chunk; /* First. */
@@ -41,15 +44,16 @@ uint32_t store_end_of_reserved_run(const struct blob_store *store, const struct 
     return end < record->full_chunks ? end : record->full_chunks;
 }
 
-/* A replica's chunks are large enough, and a lone writer's lie together anyway. */
-static bool is_worth_holding(const struct blob_store *store, const struct open_blob *open,
-                             const struct volume_record *record)
+/* How many chunks one write takes, with this one. A replica's chunks are large enough. */
+static uint32_t count_gathered(const struct blob_store *store, const struct open_blob *open,
+                               const struct volume_record *record)
 {
-    if (!record->erasure || open->chunk[record->segment].volume)
-        return false;
-    if (open->held == 0 && (store->open_count == 1 || !blob_store_seeks(store)))
-        return false;
-    return has_room_for(store->device, store->run_bytes + record->length);
+    if (!record->erasure)
+        return 1;
+    if (blob_store_seeks(store) && store->open_count > 1 && !open->chunk[record->segment].volume)
+        return VOLUME_RUN_CHUNKS;
+    /* A piece that the blob does not fill would be written only by the sync, which the client waits for. */
+    return record->segment / PIECE_CHUNKS < record->full_chunks / PIECE_CHUNKS ? PIECE_CHUNKS : 1;
 }
 
 /* A reference to a part of a larger buffer would keep all of that buffer. */
@@ -79,7 +83,8 @@ bool open_blob_hold(struct blob_store *store, struct open_blob *open, const stru
                     const struct buf_part *parts, uint32_t count)
 {
     assert(open->users > 0 && open->chunk[record->segment].state == CHUNK_ABSENT);
-    if (!is_worth_holding(store, open, record))
+    if (count_gathered(store, open, record) == 1 ||
+        !has_room_for(store->device, store->run_bytes + record->length))
         return false;
     struct held_chunk *entry = malloc(sizeof *entry + record->owner_name.size);
     if (entry == NULL || !store_take_run_bytes(store, volume_record_bytes(record))) {
@@ -95,10 +100,10 @@ bool open_blob_hold(struct blob_store *store, struct open_blob *open, const stru
         held_chunk_free(store, held);
         return false;
     }
-    held->record.full_chunks = 0;
     slice_put(entry->owner_name, record->owner_name);
     held->record.owner_name = slice_of(entry->owner_name, record->owner_name.size);
-    open->chunk[record->segment] = (struct open_chunk){.state = CHUNK_HELD, .held = held};
+    open->chunk[record->segment].state = CHUNK_HELD;
+    open->chunk[record->segment].held = held;
     open->held++;
     open->flow = task_flow();
     return true;
@@ -123,22 +128,27 @@ WAITS static int write_reserved(struct blob_store *store, const struct open_blob
     return rc;
 }
 
-/* After a failure, all chunks of the run are absent, so the fragment's sync fails too. */
-WAITS static int write_run(struct blob_store *store, struct open_blob *open, uint32_t first_segment)
+/* Writes the held chunks of [first, end), within one run. After a failure these are absent, so the fragment's sync
+ * fails too. */
+WAITS static int write_run(struct blob_store *store, struct open_blob *open, uint32_t first, uint32_t end)
 {
     struct volume_chunk *run[VOLUME_RUN_CHUNKS];
     uint32_t count = 0;
     int rc = 0;
 
-    for (uint32_t i = first_segment; i < first_segment + VOLUME_RUN_CHUNKS && i < open->count; i++) {
+    assert(end - first <= VOLUME_RUN_CHUNKS);
+    for (uint32_t i = first; i < end && i < open->count; i++) {
         if (open->chunk[i].state != CHUNK_HELD)
             continue;
         run[count++] = open->chunk[i].held;
-        open->chunk[i] = (struct open_chunk){.state = CHUNK_WRITING};
+        open->chunk[i].state = CHUNK_WRITING;
+        open->chunk[i].held = NULL;
     }
     open->held -= count;
     open->writing += count;
     for (uint32_t i = 0; rc == 0 && i < count; i++) {
+        if (i + 1 < count) /* The places of later chunks follow the last one's. */
+            run[i]->record.full_chunks = 0;
         rc = open_chunk_reserve(store, open, &run[i]->record);
         run[i]->position = open->chunk[run[i]->record.segment].position;
     }
@@ -151,14 +161,16 @@ WAITS static int write_run(struct blob_store *store, struct open_blob *open, uin
     return rc;
 }
 
-int open_blob_write_if_gathered(struct blob_store *store, struct open_blob *open, uint32_t segment)
+int open_blob_write_if_gathered(struct blob_store *store, struct open_blob *open,
+                                const struct volume_record *record)
 {
-    uint32_t first = segment - segment % VOLUME_RUN_CHUNKS;
+    uint32_t count = count_gathered(store, open, record), first = record->segment / count * count;
 
-    for (uint32_t i = first; i < first + VOLUME_RUN_CHUNKS; i++)
+    for (uint32_t i = first; i < first + count; i++)
         if (i >= open->count || open->chunk[i].state == CHUNK_ABSENT)
             return 0;
-    return write_run(store, open, first);
+    /* The run's earlier pieces are still held if another writer has just left. */
+    return write_run(store, open, first - first % VOLUME_RUN_CHUNKS, first + count);
 }
 
 int open_blob_write_held(struct blob_store *store, struct open_blob *open)
@@ -167,6 +179,6 @@ int open_blob_write_held(struct blob_store *store, struct open_blob *open)
 
     assert(open->users > 0);
     for (uint32_t first = 0; rc == 0 && open->held && first < open->count; first += VOLUME_RUN_CHUNKS)
-        rc = write_run(store, open, first);
+        rc = write_run(store, open, first, first + VOLUME_RUN_CHUNKS);
     return rc;
 }

@@ -371,12 +371,14 @@ static void reserve_following(struct blob_store *store, struct open_blob *o, con
     uint64_t position;
 
     for (uint32_t i = record->segment + 1; i < end && open_grow(o, i) == 0; i++) {
-        if (o->chunk[i].state != CHUNK_ABSENT || o->chunk[i].volume)
+        struct open_chunk *c = &o->chunk[i];
+
+        if (c->state == CHUNK_WRITING || c->volume)
             continue;
         if (volume_reserve(v, bytes, &position))
             return;
         v->pins++;
-        o->chunk[i] = (struct open_chunk) { .volume = volume_ref(v), .position = position, .bytes = bytes, .kind = kind_of(record) };
+        *c = (struct open_chunk) { volume_ref(v), position, bytes, c->state, kind_of(record), false, c->held };
     }
 }
 
@@ -490,7 +492,7 @@ WAITS int blob_store_write(struct blob_store *store, const struct volume_record 
         bool shares = io_queue_must_share(store->device->queue);
 
         if (!sync && open_blob_hold(store, o, record, parts, count))
-            rc = open_blob_write_if_gathered(store, o, record->segment);
+            rc = open_blob_write_if_gathered(store, o, record);
         else if ((rc = write_chunk(store, o, record, parts, count, sync && record->segment == 0 && !shares)) == 0)
             rc = open_blob_write_held(store, o);
         counter_inc(blob_chunks_written);

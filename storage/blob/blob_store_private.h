@@ -159,7 +159,7 @@ void store_give_run_bytes(struct blob_store *store, uint32_t project, uint32_t b
 /* blob_gather.c. The caller is a user of the fragment. */
 bool      open_blob_hold(struct blob_store *store, struct open_blob *open, const struct volume_record *record,
                          const struct buf_part *parts, uint32_t count);   /* False: the caller writes the chunk. */
-WAITS int open_blob_write_if_gathered(struct blob_store *store, struct open_blob *open, uint32_t segment);
+WAITS int open_blob_write_if_gathered(struct blob_store *store, struct open_blob *open, const struct volume_record *record);
 WAITS int open_blob_write_held(struct blob_store *store, struct open_blob *open);
 /* The chunks from the record's up to this segment get their places together. */
 uint32_t  store_end_of_reserved_run(const struct blob_store *store, const struct volume_record *record);

@@ -14,6 +14,7 @@ enum {
     MIB = 1024 * 1024,
     RECORD_BYTES = EC_UNIT_BYTES + RECORD_HEADER_LARGE,
     CHUNKS = VOLUME_RUN_CHUNKS + 3,
+    PIECE_CHUNKS = 4,
     BLOBS = 3
 };
 
@@ -96,7 +97,8 @@ WAITS static void parallel_writers_on_a_quick_drive(struct world *w, struct blob
     assert_int_equal(volume_extend(store->active, (uint64_t)BLOBS * CHUNKS * RECORD_BYTES), 0);
     store->seeks = false;
     store->device->queue = io_queue_get(store->env, "unused");
-    write_chunk(store, 0, 0);
+    for (uint32_t i = 0; i < PIECE_CHUNKS; i++)
+        write_chunk(store, 0, i);
     assert_int_equal(store->run_bytes, 0);
     assert_int_equal(blob_store_reclaim(store), 0);
     assert_int_equal(store->active->punched, 0);
@@ -108,11 +110,37 @@ WAITS static void parallel_writers_on_a_quick_drive(struct world *w, struct blob
 WAITS static void lone_writer_out_of_order(struct world *w, struct blob_store *store)
 {
     (void)w;
-    for (uint32_t i = 0; i < VOLUME_RUN_CHUNKS; i++)
+    for (uint32_t i = 0; i < VOLUME_RUN_CHUNKS; i++) {
         write_chunk(store, 0, i ^ 1);
-    assert_int_equal(store->run_bytes, 0);
+        assert_int_equal(store->run_bytes, (i + 1) % PIECE_CHUNKS * RECORD_BYTES);
+    }
+    assert_int_equal(store->active->written, VOLUME_RUN_CHUNKS / PIECE_CHUNKS);
     assert_int_equal(sync_blob(store, 0, VOLUME_RUN_CHUNKS), 0);
     assert_int_equal(read_chunks(store, 0, VOLUME_RUN_CHUNKS), 1);
+}
+
+WAITS static void last_chunks_are_not_held(struct world *w, struct blob_store *store)
+{
+    (void)w;
+    for (uint32_t i = 0; i < CHUNKS; i++) {
+        write_chunk(store, 0, i);
+        assert_true(i < VOLUME_RUN_CHUNKS || store->run_bytes == 0);
+    }
+}
+
+WAITS static void writer_is_left_alone(struct world *w, struct blob_store *store)
+{
+    struct chunk_id other = id_of(1, 0);
+
+    (void)w;
+    write_chunk(store, 1, 0);
+    for (uint32_t i = 0; i < 2 * PIECE_CHUNKS - 1; i++)
+        write_chunk(store, 0, i);
+    assert_int_equal(blob_store_delete(store, other.blob, &(uint32_t){0}), 0);
+    assert_int_equal(store->run_bytes, (2 * PIECE_CHUNKS - 1) * RECORD_BYTES);
+    write_chunk(store, 0, 2 * PIECE_CHUNKS - 1);
+    assert_int_equal(store->run_bytes, 0);
+    assert_int_equal(store->active->written, 1);
 }
 
 WAITS static void damage_within_a_run(struct world *w, struct blob_store *store)
@@ -124,9 +152,9 @@ WAITS static void damage_within_a_run(struct world *w, struct blob_store *store)
     memset(sector->data, 'x', VOLUME_ALIGN);
     /* The header of chunk 3, and the payload of chunk 5. */
     assert_int_equal(
-        file_write(store->active->file, sector->data, VOLUME_ALIGN, VOLUME_ALIGN + 2 * RECORD_BYTES), 0);
+        file_write(store->active->file, sector->data, VOLUME_ALIGN, VOLUME_ALIGN + 3 * RECORD_BYTES), 0);
     assert_int_equal(
-        file_write(store->active->file, sector->data, VOLUME_ALIGN, 3 * VOLUME_ALIGN + 4 * RECORD_BYTES), 0);
+        file_write(store->active->file, sector->data, VOLUME_ALIGN, 3 * VOLUME_ALIGN + 5 * RECORD_BYTES), 0);
     buf_unref(sector);
     for (struct chunk_id id = id_of(0, 0); id.segment < VOLUME_RUN_CHUNKS; id.segment++) {
         struct volume_record record;
@@ -149,7 +177,8 @@ WAITS static void silence_and_deletion(struct world *w, struct blob_store *store
     for (uint32_t blob = 1; blob <= 3; blob++)
         write_chunk(store, blob, 0);
     assert_int_equal(blob_store_delete(store, deleted.blob, &(uint32_t){0}), 0);
-    assert_int_equal(store->run_bytes, VOLUME_RUN_CHUNKS * RECORD_BYTES);
+    assert_int_equal(store->run_bytes,
+                     (VOLUME_RUN_CHUNKS - 1 + 2) * RECORD_BYTES); /* Read ahead, and held. */
     while (store->run_bytes && env_now(store->env) < deadline)
         task_sleep(100 * NS_PER_MS);
     assert_int_equal(store->run_bytes, 0);
@@ -271,6 +300,7 @@ int main(void)
         CASE(parallel_writers),         CASE(parallel_writers_on_a_quick_drive),
         CASE(lone_writer_out_of_order), CASE(damage_within_a_run),
         CASE(silence_and_deletion),     CASE(whole_blobs),
+        CASE(last_chunks_are_not_held), CASE(writer_is_left_alone),
         CASE(projects_share_a_drive),   CASE(projects_share_the_budget)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
