@@ -5,7 +5,6 @@
  * to the thread, so errors are read where they happen. */
 #include <arpa/inet.h>
 #include <assert.h>
-#include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <openssl/x509.h>
 #include <openssl/ssl.h>
@@ -24,6 +23,7 @@
 
 enum { RECORD_BYTES = 16384 };   /* The most that one record carries. */
 enum { MEMBER_READ_BYTES = 4 * (RECORD_BYTES + 256) };
+enum { CLIENT_WRITE_BYTES = 4 * (RECORD_BYTES + 256) };    /* Thousands of stalled downloads may hold as much each. */
 enum { MEMBER_WRITE_BYTES = 17 * (RECORD_BYTES + 256) };   /* A fragment of 256 KiB with its frame. */
 
 struct tls {
@@ -129,11 +129,11 @@ static int make_context(struct tls *tls, const struct tls_options *files, SSL_CT
     SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION);
     SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_CIPHER_SERVER_PREFERENCE);
     SSL_CTX_set_mode(ctx, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER | SSL_MODE_RELEASE_BUFFERS);
+    SSL_CTX_set_ciphersuites(ctx, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256");   /* The fastest first. */
     SSL_CTX_set_read_ahead(ctx, 1);   /* Header and body of a record by one read. */
     if (tls->options.members) {   /* Few connections, with much to carry: several records by one read. */
         SSL_CTX_set_default_read_buffer_len(ctx, MEMBER_READ_BYTES);
         SSL_CTX_clear_mode(ctx, SSL_MODE_RELEASE_BUFFERS);
-        SSL_CTX_set_ciphersuites(ctx, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256");
     }
     SSL_CTX_set_session_id_context(ctx, session_context, sizeof session_context - 1);
     if (tls->server) {
@@ -479,7 +479,7 @@ WAITS static int write_buffered(struct conn *conn, const struct iovec *iov, int 
     BIO *socket = SSL_get_wbio(conn->ssl), *buffer = BIO_new(BIO_f_buffer());
 
     assert(socket == SSL_get_rbio(conn->ssl));   /* One task writes at a time. */
-    if (!buffer || BIO_set_write_buffer_size(buffer, MEMBER_WRITE_BYTES) != 1) {
+    if (!buffer || BIO_set_write_buffer_size(buffer, conn->member ? MEMBER_WRITE_BYTES : CLIENT_WRITE_BYTES) != 1) {
         BIO_free(buffer);
         return write_records(conn, iov, count, deadline);
     }
@@ -499,23 +499,11 @@ WAITS static int write_buffered(struct conn *conn, const struct iovec *iov, int 
     return rc;
 }
 
-/* OpenSSL writes each record by itself. Uncorked, each would also be a packet of its own, and wake the peer. */
 int conn_tls_write(struct conn *conn, const struct iovec *iov, int count, int64_t deadline)
 {
-    size_t size = 0;
-
-    for (int i = 0; i < count; i++)
-        size += iov[i].iov_len;
-    if (size <= 2 * RECORD_BYTES)
+    if (iov_total(iov, count) <= 2 * RECORD_BYTES)
         return write_records(conn, iov, count, deadline);
-    /* Only between nodes: thousands of stalled clients must not hold a buffer each. */
-    if (conn->member)
-        return write_buffered(conn, iov, count, deadline);
-    setsockopt(conn->pfd.fd, IPPROTO_TCP, TCP_CORK, &(int) { 1 }, sizeof(int));
-    int rc = write_records(conn, iov, count, deadline);
-    if (!conn->pfd.closed)
-        setsockopt(conn->pfd.fd, IPPROTO_TCP, TCP_CORK, &(int) { 0 }, sizeof(int));
-    return rc;
+    return write_buffered(conn, iov, count, deadline);
 }
 
 bool conn_tls_peer_closed(struct conn *conn)

@@ -128,7 +128,7 @@ static void client_task(void *arg)
         const char *version, *cipher;
         assert_int_equal(conn_is_tls(conn), p->tls);
         conn_tls_names(conn, &version, &cipher);
-        assert_true(p->tls ? strcmp(version, "TLSv1.3") == 0 && strncmp(cipher, "TLS_", 4) == 0 : !version && !cipher);
+        assert_true(p->tls ? strcmp(version, "TLSv1.3") == 0 && strcmp(cipher, "TLS_AES_128_GCM_SHA256") == 0 : !version && !cipher);
         p->use(p, conn);
     }
     conn_free(conn);
@@ -381,6 +381,27 @@ static void use_bulk_slowly(struct pair *p, struct conn *conn)
             assert_int_equal(task_sleep(NS_PER_MS / 2), 0);
     }
     assert_int_equal(at, BULK_BYTES);
+}
+
+static uint64_t count_write_calls(void)
+{
+    char  text[512] = "";
+    FILE *io = fopen("/proc/thread-self/io", "r");
+
+    assert_non_null(io);
+    assert_true(fread(text, 1, sizeof text - 1, io) > 0);
+    fclose(io);
+    return strtoull(strstr(text, "syscw:") + strlen("syscw:"), NULL, 10);
+}
+
+static void tls__records_share_a_system_call(void **state)
+{
+    enum { RECORDS = BULK_BYTES / 16384 };
+    uint64_t before = count_write_calls();
+
+    (void)state;
+    run_pair(&(struct pair) { .serve = serve_bulk, .use = use_bulk_slowly, .tls = true, .name = "node.test" });
+    assert_in_range(count_write_calls() - before, 1, RECORDS * 3 / 4);
 }
 
 static void conn__slow_reader_gets_everything(void **state)
@@ -747,6 +768,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         PAIR_CASE(conn__echoes, .serve = serve_echo, .use = use_echo),
         cmocka_unit_test(conn__echoes_with_tls),
+        cmocka_unit_test(tls__records_share_a_system_call),
         cmocka_unit_test(tls__wrong_name_is_refused),
         cmocka_unit_test(tls__client_without_certificate_is_refused),
         cmocka_unit_test(tls__the_name_chooses_the_certificate),
