@@ -13,7 +13,7 @@ def text(x, y, words, attributes=''):
 def draw(title, groups, show):
     """'groups' maps a heading to (label, ratio) pairs. 'show' formats a ratio."""
     powers = [math.log2(ratio) for bars in groups.values() for _, ratio in bars]
-    low, high = math.floor(min(-1, *powers)), math.ceil(max(1, *powers))
+    low, high = math.floor(min([-1, *powers])), math.ceil(max([1, *powers]))
     height = TOP + ROW * (len(powers) + 2 * len(groups))
 
     def x_of(ratio):

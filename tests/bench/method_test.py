@@ -265,22 +265,27 @@ def test_other_commit():
     check(note('ten-million', 'ten-million', own))
 
 
-def test_large_get_goals():
-    """large GETs need 1.5 times MinIO's rate, and a stream may have 90% of the disk's instead"""
-    def results(disk, later=1):
-        lines = {'limits': [{'disk_read_mb_s': disk}],
-                 'block': [simulate({'ringstack': 1, 'disk': later}, case=['read', '1m', 8])],
-                 'stream': [simulate(speeds, op=op, size='5g') for op in ('put', 'get')],
-                 **dict.fromkeys(tables.PEERS, [simulate(speeds, mode='cold', op='get', size=size)
-                                                for size in tables.SIZES])}
-        made = tables.Results('')
-        made.lines, made.require_passed = lines.get, mock.Mock()
-        return made
+def test_large_transfer_goals():
+    """large transfers need 1.5 times MinIO's rate, and a copy 3 times"""
+    def missed(text):
+        return [row.split(' | ')[:2] for row in text.splitlines() if 'missed' in row]
     speeds = {'ringstack': 130, 'minio': 100, 'seaweedfs': 100}
-    missed = [row for row in tables.cold_table(results(0), 'cold').splitlines() if 'missed' in row]
-    check(len(missed) == 1 and missed[0].startswith('| MinIO | GET 16 MiB'), missed)
-    check(['missed' in tables.stream_table(results(disk)) for disk in (140, 150)] == [False, True])
-    check('missed' in tables.stream_table(results(140, later=150)))
+    lines = {'stream': [simulate({'ringstack': rate, 'minio': 100}, op=op, size='1g')
+                        for op, rate in (('put', 130), ('get', 200), ('copy', 200))],
+             **dict.fromkeys(tables.PEERS, [simulate(speeds, mode='cold', op='get', size=size)
+                                            for size in tables.SIZES])}
+    results = tables.Results('')
+    results.lines, results.require_passed = lines.get, mock.Mock()
+    check(missed(tables.cold_table(results, 'cold')) == [['| MinIO', 'GET 16 MiB']])
+    check([row[0] for row in missed(tables.stream_table(results))] == ['| PUT 1 GiB', '| COPY 1 GiB'])
+
+
+def test_chart():
+    """the README's chart shows the multiples that the page has"""
+    page, chart = tables.PAGE.read_text(), (tables.PAGE.parent / 'pictures/performance.svg').read_text()
+    shown = re.findall(r'"end">([^<]*)</text>\n<rect.*\n<text[^>]*>([^<]*)<', chart)
+    check(shown and shown == [(label, tables.number(ratio)) for name in ('tls', 'stream', 'seaweedfs', 'block')
+                              for label, ratio in tables.read_multiples(page, name)], shown)
 
 
 def test_added_latency():

@@ -6,6 +6,8 @@ import subprocess
 import tempfile
 import time
 
+import boto3
+
 from counters import counted
 from method import FORGET_S, RELEASES, Plan, alternate
 from systems import Cluster, Lab, drop_page_cache, read_once
@@ -14,8 +16,8 @@ from tables import POLICIES, size_bytes
 # A turn's PUTs take about a third of a second, and a second at the largest size. TURN ends those of a slow peer.
 OBJECTS, TURN = {'4k': 1000, '64k': 300, '1m': 48, '16m': 16}, '--secs=1'
 WARM_READS = 4   # Of each object.
-STREAM_GET = os.environ.get('STREAM_SIZE', '5g')
-STREAM_PUT = min('256m', STREAM_GET, key=size_bytes)
+STREAM_GET = os.environ.get('STREAM_SIZE', '1g')
+STREAM_PUT, STREAM_COPY = (min(size, STREAM_GET, key=size_bytes) for size in ('256m', '128m'))
 STORED_BYTES_MAX = 30e9
 ROW_BYTES = 32 << 10   # Allowed for an object's metadata on all drives.
 
@@ -118,8 +120,20 @@ def restarted_rows(stores, sizes, plan=Plan(most=30)):
         yield stores.line(row, 'cold', 'get', size)
 
 
+def copy_in_parts(system, number):
+    """Copies an object to another bucket, with the library and the defaults of `aws s3 cp`."""
+    s3 = boto3.client('s3', 'us-east-1', endpoint_url=system.url(), verify=system.ca and str(system.ca),
+                      aws_access_key_id=system.key, aws_secret_access_key=system.secret)
+    source = s3.list_objects_v2(Bucket=system.bucket, Prefix='source-')['Contents'][0]
+    if number == 0:
+        s3.create_bucket(Bucket='copies')
+    began = time.monotonic()
+    s3.copy({'Bucket': system.bucket, 'Key': source['Key']}, 'copies', str(number))
+    return {'rate': source['Size'] / (time.monotonic() - began) / 1e6, 'ops': 1}
+
+
 def stream_rows(stores, plan=Plan(most=30)):
-    """A turn is one request. The rates are in MB/s."""
+    """A turn is one transfer. The rates are in MB/s."""
     def options(op, size, prefix):
         return (f'--op={op}', f'--size={size}', f'--prefix={prefix}-', '--objects=1', '--count=1', '--concurrency=1',
                 '--timeout=20m')
@@ -138,3 +152,12 @@ def stream_rows(stores, plan=Plan(most=30)):
         system.run(*options('put', STREAM_GET, 'one'))
     rows = alternate(stores.starts, lambda name, _, meter: turn(name, meter, 'get', STREAM_GET, 'one'), plan)
     yield stores.line(rows['get'], 'stream', 'get', STREAM_GET)
+
+    def copy(name, number, meter):
+        system = stores.systems[name]
+        return {'copy': meter(system.pids(), lambda: copy_in_parts(system, number))}
+
+    stores.reserve(stores.starts, 1 + plan.most, size_bytes(STREAM_COPY))
+    for system in stores.systems.values():
+        system.run(*options('put', STREAM_COPY, 'source'))
+    yield stores.line(alternate(stores.starts, copy, plan)['copy'], 'stream', 'copy', STREAM_COPY)

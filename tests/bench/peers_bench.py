@@ -7,7 +7,7 @@
   minio      warm and cold requests over HTTP; only Ringstack has TLS between its nodes
   seaweedfs  the same
   tls        HTTPS, and TLS between the nodes of both; with MinIO
-  stream     one PUT of 256 MiB, or one GET of 5 GiB or STREAM_SIZE, at a time, over HTTP; with MinIO
+  stream     the same with one client: a PUT of 256 MiB, a GET of 1 GiB or STREAM_SIZE, a copy of 128 MiB in parts
   previous   the previous release takes a turn in the rounds
 
 Prints one JSON line per mode, size and operation."""
@@ -29,7 +29,7 @@ PARTS = ('limits', 'minio', 'seaweedfs', 'tls', 'stream')
 
 
 def objects(part, sizes, programs):
-    https = part == 'tls'
+    https = part in ('tls', 'stream')
     if part == 'seaweedfs':
         stores = clusters(programs, 'replicated-3', seaweedfs=Seaweedfs)
     else:

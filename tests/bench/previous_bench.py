@@ -7,7 +7,7 @@
 
   POLICY    ec-4-2 or replicated-3
   SIZE      4k, 64k, 1m or 16m: PUT, GET with the page cache dropped, and warm GET; with cold, only GET after a restart
-  stream    one large PUT or GET at a time
+  stream    one large PUT, GET or copy at a time, over HTTPS
   volume    a case of block_load.py, such as randwrite 4k 1, on three nodes; one-loop: on one process with one loop
   PREVIOUS  in the environment: another program to compare with"""
 import sys
@@ -20,7 +20,7 @@ from tables import POLICIES
 from testkit.cinder import Api
 
 PLAN = Plan(most=200, patience_s=240, limit_s=420)
-STREAM_PLAN = PLAN._replace(patience_s=120, limit_s=180)   # For each of two rows.
+STREAM_PLAN = PLAN._replace(patience_s=80, limit_s=120)   # For each of three rows.
 
 
 def cluster_volume(lab, program):
@@ -48,7 +48,7 @@ def rows(words):
         case ['volume' | 'one-loop' as where, *case] if tuple(case) in cases:
             yield from volume_rows(one_loop_volume if where == 'one-loop' else cluster_volume, cases[tuple(case)])
         case [policy, 'stream'] if policy in POLICIES:
-            with clusters(releases(['previous']), policy) as stores:
+            with clusters(releases(['previous']), policy, https=True) as stores:
                 yield from stream_rows(stores, STREAM_PLAN)
         case [policy, size, *more] if policy in POLICIES and size in OBJECTS and set(more) <= {'https', 'cold'}:
             with clusters(releases(['previous']), policy, 'https' in more) as stores:

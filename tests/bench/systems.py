@@ -65,8 +65,11 @@ class System:
         view.bucket = bucket
         return view
 
+    def url(self):
+        return f'{"https" if self.ca else "http"}://127.0.0.1:{self.port}'
+
     def command(self, *options):
-        url = f'{"https" if self.ca else "http"}://127.0.0.1:{self.port}/{self.bucket}'
+        url = f'{self.url()}/{self.bucket}'
         return [PROGRAM, 'bench', '--json', f'--url={url}', f'--s3-key={self.key}', f'--s3-secret={self.secret}',
                 *([f'--ca={self.ca}'] if self.ca else []), *(f'--pid={pid}' for pid in self.pids()), *options]
 

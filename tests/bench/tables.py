@@ -1,5 +1,4 @@
 """The tables of docs/performance.md and their goals, from the JSON lines of the benchmarks."""
-import contextlib
 import json
 import re
 import statistics
@@ -19,7 +18,8 @@ DETAILS = [*(title for title, _ in COSTS.values()), 'Against the previous releas
 GOALS = {'minio': {'put': (25, 9, None, None), 'get': (40, 8, 3, 1.1)},
          'seaweedfs': {'put': (8, 4, None, None), 'get': (13, 5, 1.5, 1.5)}}
 DISK_SHARE_GOAL, RESTART_RATIO_GOAL, COLD_GOAL = 0.9, 1.3, 1.2
-LARGE_GET_GOAL = 1.5   # Of MinIO's rate, for a cold GET of 16 MiB and for a stream.
+LARGE_GET_GOAL = 1.5   # Of MinIO's rate, for a cold GET of 16 MiB.
+STREAM_GOALS = {'put': 1.5, 'get': 1.5, 'copy': 3}
 ADDED_MS_GOAL = 5   # By the control plane, to the p99.9 of writes.
 NBD_TIME_GOALS = {('randwrite', '4k', 1): 1.7, ('randread', '4k', 1): 1.2}   # Multiples of qemu-nbd's.
 FAULTS = ('power-off', 'freeze', 'isolation')
@@ -195,15 +195,11 @@ def tls_table(results):
 
 
 def stream_table(results):
-    put, get = (results.one('stream', op=op) for op in ('put', 'get'))
-    # The disk's rate varies, and a slow moment must not lower the goal.
-    disk = results.one('limits')['disk_read_mb_s']
-    with contextlib.suppress(Missing):
-        disk = max(disk, rate(results.one('block', case=['read', '1m', 8]), 'disk') * SIZES['1m'][1] / 1e6)
-    met = multiple(get, 'minio') >= LARGE_GET_GOAL or rate(get, 'ringstack') >= DISK_SHARE_GOAL * disk
-    goal = judged(f'{LARGE_GET_GOAL}, or {DISK_SHARE_GOAL:.0%} of the disk at {disk:.0f} MB/s', met)
+    def row(op, goal):
+        line = results.one('stream', op=op)
+        return [*object_cells('minio', line), judged(goal, multiple(line, 'minio') >= goal)]
     return table(['Request', 'Ringstack', 'MinIO', 'Multiple (interval)', *DETAILS, 'Goal'],
-                 [[*object_cells('minio', put), ''], [*object_cells('minio', get), goal]])
+                 [row(*goal) for goal in STREAM_GOALS.items()])
 
 
 def hard_disk_table(results):
@@ -433,6 +429,16 @@ TABLES = {'machine': [machine_table], 'minio': [object_table, 'minio'], 'seaweed
           'bucket': [bucket_table], 'queue': [queue_table], 'links': [links_table],
           **COLD_TABLES, **NEIGHBOUR_TABLES, **FAILOVER_TABLES}
 TEN_MILLION_TABLES = {'ten-million': [restart_table, 'ten-million', 'dropped']}
+
+
+def read_multiples(page, name):
+    """The first cell and the multiple of the peer's rate, for each row of a table of the page."""
+    text = page.partition(f'<!-- bench:{name} -->')[2].partition('<!-- /bench -->')[0]
+    rows = [[cell.strip() for cell in line.split('|')[1:-1]] for line in text.splitlines() if line.startswith('|')]
+    if not rows:
+        return []
+    column = next(i for i, title in enumerate(rows[0]) if title.startswith('Multiple'))
+    return [(row[0], float(row[column].split()[0].replace(',', ''))) for row in rows[2:]]
 
 
 class MixedCommits(Exception):
