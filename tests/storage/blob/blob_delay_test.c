@@ -206,6 +206,8 @@ WAITS static void time_one_late_node(void *arg)
     assert_int_equal(blob_link_extra_time(client), 0);
     rpc_note_congestion(client->rpc);
     assert_int_equal(blob_link_extra_time(client), blob_extra_time(client));
+    blob_note_delay(client, 3, now - NS_PER_MS, now); /* A limping drive must not hide behind the link. */
+    assert_int_equal(blob_link_extra_time(client), 0);
     end_transfer(f, 0);
 }
 
