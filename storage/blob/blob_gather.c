@@ -83,7 +83,8 @@ bool open_blob_hold(struct blob_store *store, struct open_blob *open, const stru
                     const struct buf_part *parts, uint32_t count)
 {
     assert(open->users > 0 && open->chunk[record->segment].state == CHUNK_ABSENT);
-    if (count_gathered(store, open, record) == 1 ||
+    /* A chunk that completes no piece still goes behind the held ones. */
+    if ((count_gathered(store, open, record) == 1 && open->held == 0) ||
         !has_room_for(store->device, store->run_bytes + record->length))
         return false;
     struct held_chunk *entry = malloc(sizeof *entry + record->owner_name.size);

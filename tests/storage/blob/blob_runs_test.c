@@ -119,6 +119,26 @@ WAITS static void lone_writer_out_of_order(struct world *w, struct blob_store *s
     assert_int_equal(read_chunks(store, 0, VOLUME_RUN_CHUNKS), 1);
 }
 
+WAITS static void chunk_overtakes_a_piece_on_a_quick_drive(struct world *w, struct blob_store *store)
+{
+    struct io_queue *measured = store->device->queue;
+
+    (void)w;
+    write_chunk(store, BLOBS, 0);
+    assert_int_equal(volume_extend(store->active, (uint64_t)BLOBS * CHUNKS * RECORD_BYTES), 0);
+    store->seeks = false;
+    store->device->queue = io_queue_get(store->env, "unused");
+    write_chunk(store, 0, PIECE_CHUNKS);
+    for (uint32_t i = 0; i < 2 * VOLUME_RUN_CHUNKS; i++)
+        write_chunk(store, i % 2, i / 2);
+    assert_int_equal(store->run_bytes, 0);
+    assert_int_equal(sync_blob(store, 0, VOLUME_RUN_CHUNKS), 0);
+    store->seeks = true;
+    assert_int_equal(read_chunks(store, 0, VOLUME_RUN_CHUNKS), 1);
+    io_queue_unref(store->device->queue);
+    store->device->queue = measured;
+}
+
 WAITS static void last_chunks_are_not_held(struct world *w, struct blob_store *store)
 {
     (void)w;
@@ -128,19 +148,30 @@ WAITS static void last_chunks_are_not_held(struct world *w, struct blob_store *s
     }
 }
 
-WAITS static void writer_is_left_alone(struct world *w, struct blob_store *store)
+WAITS static void leave_alone(struct blob_store *store, uint32_t blob)
 {
     struct chunk_id other = id_of(1, 0);
 
-    (void)w;
     write_chunk(store, 1, 0);
     for (uint32_t i = 0; i < 2 * PIECE_CHUNKS - 1; i++)
-        write_chunk(store, 0, i);
+        write_chunk(store, blob, i);
     assert_int_equal(blob_store_delete(store, other.blob, &(uint32_t){0}), 0);
     assert_int_equal(store->run_bytes, (2 * PIECE_CHUNKS - 1) * RECORD_BYTES);
-    write_chunk(store, 0, 2 * PIECE_CHUNKS - 1);
+    write_chunk(store, blob, 2 * PIECE_CHUNKS - 1);
     assert_int_equal(store->run_bytes, 0);
     assert_int_equal(store->active->written, 1);
+}
+
+WAITS static void writer_is_left_alone(struct world *w, struct blob_store *store)
+{
+    (void)w;
+    leave_alone(store, 0);
+}
+
+WAITS static void upload_of_unknown_size_is_left_alone(struct world *w, struct blob_store *store)
+{
+    (void)w;
+    leave_alone(store, BLOBS);
 }
 
 WAITS static void damage_within_a_run(struct world *w, struct blob_store *store)
@@ -296,12 +327,18 @@ static void run_case(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        CASE(parallel_writers),         CASE(parallel_writers_on_a_quick_drive),
-        CASE(lone_writer_out_of_order), CASE(damage_within_a_run),
-        CASE(silence_and_deletion),     CASE(whole_blobs),
-        CASE(last_chunks_are_not_held), CASE(writer_is_left_alone),
-        CASE(projects_share_a_drive),   CASE(projects_share_the_budget)};
+    const struct CMUnitTest tests[] = {CASE(parallel_writers),
+                                       CASE(parallel_writers_on_a_quick_drive),
+                                       CASE(lone_writer_out_of_order),
+                                       CASE(damage_within_a_run),
+                                       CASE(silence_and_deletion),
+                                       CASE(whole_blobs),
+                                       CASE(last_chunks_are_not_held),
+                                       CASE(chunk_overtakes_a_piece_on_a_quick_drive),
+                                       CASE(upload_of_unknown_size_is_left_alone),
+                                       CASE(writer_is_left_alone),
+                                       CASE(projects_share_a_drive),
+                                       CASE(projects_share_the_budget)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
