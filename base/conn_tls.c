@@ -16,6 +16,7 @@
 #include <xxhash.h>
 
 #include "base/attention.h"
+#include "base/budget.h"
 #include "base/conn_private.h"
 #include "base/conn_shared.h"
 #include "base/log.h"
@@ -501,7 +502,8 @@ WAITS static int write_buffered(struct conn *conn, const struct iovec *iov, int 
 
 int conn_tls_write(struct conn *conn, const struct iovec *iov, int count, int64_t deadline)
 {
-    if (iov_total(iov, count) <= 2 * RECORD_BYTES)
+    /* The budget does not count the buffer, so clients get none while memory is short. */
+    if (iov_total(iov, count) <= 2 * RECORD_BYTES || (!conn->member && budget_exhausted()))
         return write_records(conn, iov, count, deadline);
     return write_buffered(conn, iov, count, deadline);
 }
