@@ -1,9 +1,10 @@
 #!/usr/bin/env tests/python
 """Writes the tables of docs/performance.md and the README's chart from the results of one `make bench`.
 
-    tests/bench/report.py RESULTS_DIRECTORY [failover|neighbour|hard-disks|bucket|queue|links|tls|stream|cold|ten-million]
+    tests/bench/report.py RESULTS_DIRECTORY [PART]
 
-With the name of a part, it writes only that part's tables. The chart is drawn from the page.
+With a PART, it writes only that part's tables: failover, neighbour, hard-disks, bucket, queue, links, tls, stream,
+cold or ten-million. The chart is drawn from the page.
 Each table replaces what stands between <!-- bench:NAME --> and <!-- /bench -->. The page gets the figures.
 The tables that have goals are also printed, with whether each goal is met. A table whose part has not passed
 says so on the page, and fails the command once the others are written.
