@@ -38,6 +38,8 @@ enum {
     RUN_SEGMENTS = 16,               /* That a device is asked to read ahead, at most, ... */
     CHUNK_READ_MS = 2,               /* ... and what each adds to a hard disk's read. */
     PATIENCE_S = 120,                /* For one segment, besides blob_extra_time(). */
+    SIBLING_MS = 1000,               /* On a full link, a fragment may take so much longer than ... */
+    SIBLING_TIMES = 3,               /* ... this multiple of another fragment's time. */
     LOOK_MS = 100,                   /* Between looks at a segment that is queued. */
     SHARED_AHEAD_BYTES = 16 * 1024 * 1024,   /* Of the readers of one loop that wait for devices, ... */
     AHEAD_BYTES_MIN = 2 * 1024 * 1024,       /* ... but so much for each. */
@@ -69,6 +71,7 @@ struct segment_read {
     uint64_t          checksum;
     bool              checksum_known;
     int64_t           asked_at, hedge_at, answered_at;
+    int64_t           remote_took;             /* The longest answer of another node; 0: none yet. */
     bool              poor;                    /* A hedge was due, and the budget spent. */
     uint32_t          late;                    /* Fragments whose device kept us waiting. */
     uint16_t          device[POLICY_FRAGMENTS_MAX];    /* Asked last. */
@@ -353,6 +356,8 @@ static void take(struct blob_reader *r, struct segment_read *s, const struct rpc
     s->good |= UINT32_C(1) << f;
     s->answered = s->good;
     s->answered_at = reply->done_at;
+    if (s->node[f] != rpc_node(r->client->rpc) && reply->done_at - s->sent_at[f] > s->remote_took)
+        s->remote_took = reply->done_at - s->sent_at[f];
     /* Since this call: had the wait for a silent device before it counted too, the next hedge would come later each time. */
     blob_note_delay(r->client, s->node[f], s->sent_at[f], reply->done_at);
     if (head->was_ahead)
@@ -363,13 +368,25 @@ static void take(struct blob_reader *r, struct segment_read *s, const struct rpc
         pace_look(r->client->paces, s->device[f], &(struct pace_view) { 0 });
 }
 
+/* How long the link's queue may hold up the calls that fly. The longest recent call may be an upload's, or a sick drive's.
+ * A fragment that has come by the same link tells better. */
+static int64_t queued_time(const struct blob_reader *r, const struct segment_read *s)
+{
+    int64_t longest = link_extra_time(r, s), likely = SIBLING_MS * NS_PER_MS + SIBLING_TIMES * s->remote_took;
+
+    for (uint32_t f = 0; f < fragments(s); f++)
+        if (s->flying >> f & 1 && s->node[f] != rpc_node(r->client->rpc))
+            return s->remote_took && likely < longest ? likely : longest;
+    return 0;
+}
+
 /* Those that fly are late: asks for as many others, unless that was done too often lately. */
 static void hedge(struct blob_reader *r, struct segment_read *s)
 {
     int64_t  now = env_now(r->client->env), patience = s->hedge_at - s->asked_at;
     uint32_t late = (uint32_t)__builtin_popcount(s->flying);
 
-    if (now - s->asked_at < link_extra_time(r, s) + blob_readers_extra_time(r->client, s->bytes)) {   /* Another call would only lengthen the same queue. */
+    if (now - s->asked_at < queued_time(r, s) + blob_readers_extra_time(r->client, s->bytes)) {   /* Another call would only lengthen the same queue. */
         s->hedge_at = now + LOOK_MS * NS_PER_MS;
         return;
     }

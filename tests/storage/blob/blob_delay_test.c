@@ -220,6 +220,32 @@ static void delay__of_one_node_is_the_links_only_while_a_link_is_full(void **sta
     stop(f);
 }
 
+WAITS static void download_beside_slow_uploads(void *arg)
+{
+    struct fixture *f = arg;
+    int64_t now = env_now(&f->life->env.env);
+
+    task_set_class(FLOW_BULK);
+    for (uint32_t node = 2; node <= NODES; node++)
+        blob_note_delay(f->life->blobs, node, now - 5 * NS_PER_S, now);
+    download(f);
+}
+
+static void delay__a_hung_drive_beside_a_full_link_is_hedged(void **state)
+{
+    (void)state;
+    for (uint32_t node = 2; node <= NODES; node++) {
+        struct fixture *f = start("ec-4-2");
+
+        f->life->blobs->directory.device_up = is_always_up;
+        run_transfers(f, upload, 1);
+        f->cluster.net.cut[node][1] = true;
+        assert_in_range(run_transfers(f, download_beside_slow_uploads, 1), 0, 4);
+        assert_int_equal(f->failure, 0);
+        stop(f);
+    }
+}
+
 WAITS static void read_first_part(void *arg)
 {
     struct fixture *f = arg;
@@ -402,6 +428,7 @@ int main(void)
         cmocka_unit_test(delay__erasure_coded_transfers_share_a_link),
         cmocka_unit_test(delay__small_calls_on_a_full_link_blame_no_drive),
         cmocka_unit_test(delay__of_one_node_is_the_links_only_while_a_link_is_full),
+        cmocka_unit_test(delay__a_hung_drive_beside_a_full_link_is_hedged),
         cmocka_unit_test(delay__a_queue_at_a_hard_disk_makes_no_fetch_late),
         cmocka_unit_test(delay__a_bulk_queue_turns_no_small_request_away),
         cmocka_unit_test(delay__small_reads_without_two_drives_fetch_no_segment),
