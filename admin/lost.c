@@ -31,6 +31,14 @@ enum {
     ARENA_BYTES = 256 * 1024 * 1024
 };
 
+/* Head rows of the drive, read ahead. A scan waits for a worker, so one scan has to serve many small shards. */
+struct window {
+    struct arena arena;
+    struct gc_entry *entries;
+    uint32_t count;
+    uint32_t first, end; /* The rows of the shard at hand. */
+};
+
 struct page {
     struct cloud_loop *loop;
     struct device *device;
@@ -38,6 +46,7 @@ struct page {
     struct arena *reply_arena;
     Rs__LostListReply *reply;
     int64_t deadline;
+    struct window window;
 };
 
 /* Some rows of one shard. */
@@ -435,19 +444,14 @@ static void resume_after(struct row_key *cursor, const uint8_t *shard, struct sl
 }
 
 /* The first pass: this drive's own rows. 'cursor' comes as the end of the shard. */
-WAITS static int check_stored(struct page *page, struct batch *batch, struct slice first, bool quorum,
-                              struct row_key *cursor)
+WAITS static int check_stored(struct page *page, struct batch *batch, bool quorum, struct row_key *cursor)
 {
-    struct gc_entry *entries;
-    uint32_t count;
-    int rc = gc_entries(page->device, first, slice_of(cursor->bytes, cursor->size), ROWS_AT_ONCE,
-                        &batch->arena, &entries, &count);
+    const struct window *w = &page->window;
+    struct slice last = w->entries[w->end - 1].key;
 
-    if (rc == 0)
-        rc = check_rows(page, batch, entries, count, quorum);
-    if (rc == 0 && count == ROWS_AT_ONCE)
-        resume_after(cursor, first.data + 1, slice_from(entries[count - 1].key, 1 + SHARD_ID_BYTES));
-    return rc;
+    if (w->end == w->count) /* The shard may go on behind the window. */
+        resume_after(cursor, last.data + 1, slice_from(last, 1 + SHARD_ID_BYTES));
+    return check_rows(page, batch, w->entries + w->first, w->end - w->first, quorum);
 }
 
 /* --- The second pass. --- */
@@ -534,25 +538,42 @@ WAITS static int check_by_name(struct page *page, struct batch *batch, struct sl
 
 /* --- Pages. --- */
 
-/* The key at which the next batch begins, in the batch's arena. Size 0: the drive has no more shards. */
+/* Drops the rows before the cursor, and reads on if none is left. */
+WAITS static int advance_window(struct window *w, struct device *device, struct slice cursor)
+{
+    const uint8_t end = ROW_KEY_HEAD + 1;
+
+    while (w->first < w->count && slice_compare(w->entries[w->first].key, cursor) < 0)
+        w->first++;
+    if (w->first < w->count)
+        return 0;
+    arena_reset(&w->arena);
+    w->first = w->count = 0;
+    return gc_entries(device, cursor, slice_of(&end, 1), ROWS_AT_ONCE, &w->arena, &w->entries, &w->count);
+}
+
+/* The key at which the next batch begins, valid for that batch. Size 0: the drive has no more shards. */
 WAITS static int find_first(struct page *page, struct batch *batch, struct slice cursor,
                             struct slice *ret_first)
 {
-    struct gc_entry *entries;
-    uint32_t count;
-    uint8_t end = ROW_KEY_HEAD + 1;
+    struct window *w = &page->window;
 
     /* The rest of a container can be on other drives. */
     if (page->request->moved_since_s && cursor.size > 1 + SHARD_ID_BYTES) {
         *ret_first = arena_dup(&batch->arena, cursor);
         return ret_first->data ? 0 : -ENOMEM;
     }
-    int rc = gc_entries(page->device, cursor, slice_of(&end, 1), 1, &batch->arena, &entries, &count);
-    if (rc || count == 0)
+    int rc = advance_window(w, page->device, cursor);
+    if (rc || w->count == 0)
         return rc;
-    if (entries[0].key.size < 1 + SHARD_ID_BYTES)
+    struct slice first = w->entries[w->first].key;
+    if (first.size < 1 + SHARD_ID_BYTES)
         return -E_CORRUPT;
-    *ret_first = entries[0].key;
+    w->end = w->first + 1;
+    while (w->end < w->count &&
+           slice_starts(w->entries[w->end].key, slice_of(first.data, 1 + SHARD_ID_BYTES)))
+        w->end++;
+    *ret_first = first;
     return 0;
 }
 
@@ -571,7 +592,7 @@ WAITS static int check_batch(struct page *page, struct batch *batch, struct row_
     if (!take_shard(page, batch, &quorum))
         return 0;
     if (!page->request->moved_since_s)
-        rc = check_stored(page, batch, first, quorum, cursor);
+        rc = check_stored(page, batch, quorum, cursor);
     else if (quorum) /* Each move is a write to the root. */
         rc = check_by_name(page, batch, first, cursor);
     ring_unref((struct ring *)(uintptr_t)batch->root.ring);
@@ -585,12 +606,14 @@ WAITS static int fill_page(struct page *page, struct row_key *cursor)
     int64_t until = env_now(cloud->env) + PAGE_MS * NS_PER_MS;
     int rc = batch ? 0 : -ENOMEM;
 
+    arena_init(&page->window.arena, ARENA_BYTES);
     while (rc == 0 && cursor->size && page->reply->n_entries < ENTRIES_MAX && env_now(cloud->env) < until) {
         memset(batch, 0, sizeof *batch);
         arena_init(&batch->arena, ARENA_BYTES);
         rc = check_batch(page, batch, cursor);
         arena_done(&batch->arena);
     }
+    arena_done(&page->window.arena);
     free(batch);
     return rc;
 }

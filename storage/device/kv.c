@@ -6,6 +6,10 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/counter.h"
+
+COUNTER(kv_scans, "Scans of one range of an index.");
+
 WAITS int kv_open(const struct kv_backend *backend, struct env *env, const char *path,
                   const struct kv_options *options, struct kv **ret_kv, struct error *err)
 {
@@ -68,6 +72,7 @@ WAITS int kv_scan(struct kv *kv, struct slice from, struct slice to, bool revers
 {
     if (to.size && slice_compare(from, to) >= 0)
         return 0;
+    counter_inc(kv_scans);
     return kv->backend->scan(kv, from, to, reverse, visit, arg);
 }
 

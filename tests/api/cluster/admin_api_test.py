@@ -7,7 +7,7 @@ import os
 import shutil
 
 from testkit.admin_socket import Operator
-from testkit.cloud import Cloud, Report, check, lose, until
+from testkit.cloud import Cloud, Report, check, counter, lose, until
 from testkit.durability import ask, fill
 from testkit.glance import Api
 from testkit.lab import Lab, all_in_service, on, rings, settle
@@ -138,6 +138,22 @@ def test_lost(cloud):
         check(unavailable == told['partitions_unavailable'] > 0, told)
 
 
+def test_many_buckets(cloud):
+    keystone, swift, count = Keystone(cloud), cloud.client(), 300
+    admin, names = Cluster(keystone.at(11)), [f'bucket-{n}' for n in range(count)]
+    for name in names:
+        fill(swift, name, 'ec-4-2', 1, [20000])
+    with report.test('the search for lost objects reads many small shards with one scan'):
+        before = counter(cloud, 'kv_scans')
+        check(admin.lost() == ([], 0))
+        check(counter(cloud, 'kv_scans') - before < count)
+    with report.test('it misses no object at the end of a scan'):
+        for drive in 1, 2, 3:
+            lose(f'{cloud.data}/drive{drive}')
+        until('three are out', lambda: all(admin.drive(d)['state'] == 'out of service' for d in (0, 1, 2)))
+        check({e['container'] for e in admin.lost()[0] if e['kind'] == 'object'} == set(names))
+
+
 def test_status(lab, cluster, machines):
     with report.test('status: names, file systems, and the space that is left'):
         status = cluster.get('/status')
@@ -240,6 +256,8 @@ def main():
             test_one_process(cloud)
         with Cloud('--no-compute') as cloud:
             test_lost(cloud)
+        with Cloud('--no-compute') as cloud:
+            test_many_buckets(cloud)
         machines = [lab.machine(name, 512, 512) for name in 'abc']
         lab.form(machines, '--etcd', 'none')
         lab.write(machines[0], 'replicated-3', 40)
