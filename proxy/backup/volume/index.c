@@ -1,7 +1,18 @@
 /* proxy/backup/volume/index.c - what a backup consists of, read from its objects. */
+#include "proxy/backup/volume/look.h"
 #include "proxy/backup/volume/private.h"
 
 enum { GUESS_BYTES = 2048, GUESS_SHARE = 2048 };   /* With that fraction of the object, the first read mostly has the whole index. */
+
+static int manifest_take(const struct backup_place *place, struct slice text, struct arena *arena, struct manifest *ret_manifest,
+                         struct error *err)
+{
+    int rc = manifest_decode(text, arena, ret_manifest, err);
+
+    if (rc == 0 && ret_manifest->sealed != (place->key != NULL))
+        return error_set(err, -E_CORRUPT, "the backup's manifest is of another format than its objects");
+    return rc;
+}
 
 WAITS int manifest_read(const struct backups *b, const struct backup_place *place, struct arena *arena, struct manifest *ret_manifest,
                         struct error *err)
@@ -9,11 +20,7 @@ WAITS int manifest_read(const struct backups *b, const struct backup_place *plac
     struct slice text;
     int          rc = stored_get(b, place, manifest_name(place, arena), SEAL_MANIFEST, BACKUP_MANIFEST_MAX, arena, &text, err);
 
-    if (rc == 0)
-        rc = manifest_decode(text, arena, ret_manifest, err);
-    if (rc == 0 && ret_manifest->sealed != (place->key != NULL))
-        return error_set(err, -E_CORRUPT, "the backup's manifest is of another format than its objects");
-    return rc;
+    return rc ? rc : manifest_take(place, text, arena, ret_manifest, err);
 }
 
 struct backup_place link_place(const struct backup_place *manifest, const struct backup_link *link)
@@ -83,6 +90,18 @@ WAITS int index_read(const struct backups *b, const struct backup_place *place, 
     return rc;
 }
 
+static int describe(struct manifest *m, struct arena *arena, struct backup_info *ret_info, struct error *err)
+{
+    *ret_info = (struct backup_info) { .size = m->size, .time_us = m->time_us, .stored_bytes = m->stored_bytes, .objects = m->objects,
+                                       .chain = m->chain_count, .about = arena_dup(arena, m->about), .encrypted = m->encrypted,
+                                       .has_document = m->has_document, .needed_bytes = chain_needed_bytes(m) };
+    while (m->part_count && m->part[m->part_count - 1] == BACKUP_PART_NONE)
+        m->part_count--;
+    ret_info->data_end = m->part_count * BACKUP_PART < m->size ? m->part_count * BACKUP_PART : m->size;
+    memcpy(ret_info->id, m->chain[m->self].id, UUID_BYTES);
+    return ret_info->about.data ? 0 : error_set(err, -ENOMEM, "no memory for what a backup says");
+}
+
 WAITS int backup_look(const struct backups *b, const struct backup_place *place, struct arena *arena, struct backup_info *ret_info,
                       struct error *err)
 {
@@ -92,16 +111,32 @@ WAITS int backup_look(const struct backups *b, const struct backup_place *place,
 
     arena_init(&own, 4 * (size_t)BACKUP_MANIFEST_MAX);
     rc = manifest_read(b, place, &own, &m, err);
-    if (rc == 0) {
-        *ret_info = (struct backup_info) { .size = m.size, .time_us = m.time_us, .stored_bytes = m.stored_bytes, .objects = m.objects,
-                                           .chain = m.chain_count, .about = arena_dup(arena, m.about), .encrypted = m.encrypted,
-                                           .has_document = m.has_document, .needed_bytes = chain_needed_bytes(&m) };
-        while (m.part_count && m.part[m.part_count - 1] == BACKUP_PART_NONE)
-            m.part_count--;
-        ret_info->data_end = m.part_count * BACKUP_PART < m.size ? m.part_count * BACKUP_PART : m.size;
-        memcpy(ret_info->id, m.chain[m.self].id, UUID_BYTES);
-        rc = ret_info->about.data ? 0 : error_set(err, -ENOMEM, "no memory for what a backup says");
-    }
+    if (rc == 0)
+        rc = describe(&m, arena, ret_info, err);
+    arena_done(&own);
+    return rc;
+}
+
+WAITS int backup_look_opening(const struct backups *b, const struct backup_place *place, backup_key_opener *open_key, void *ctx,
+                              struct arena *arena, struct backup_info *ret_info, struct error *err)
+{
+    struct slice    object = SLICE_NONE, wrapped = SLICE_NONE, text = SLICE_NONE;
+    struct manifest m;
+    struct arena    own;   /* As in backup_look(), and for the sealed bytes. */
+    int             rc;
+
+    arena_init(&own, 6 * (size_t)BACKUP_MANIFEST_MAX);
+    rc = stored_fetch(b, place, manifest_name(place, &own), BACKUP_MANIFEST_MAX, &own, &object, err);
+    if (rc == 0)
+        rc = seal_head_decode(object, &wrapped, err);
+    if (rc == 0)
+        rc = open_key(ctx, wrapped, err);
+    if (rc == 0)
+        rc = stored_unseal(b, place, SEAL_MANIFEST, object, BACKUP_MANIFEST_MAX, &own, &text, err);
+    if (rc == 0)
+        rc = manifest_take(place, text, &own, &m, err);
+    if (rc == 0)
+        rc = describe(&m, arena, ret_info, err);
     arena_done(&own);
     return rc;
 }

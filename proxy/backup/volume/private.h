@@ -72,6 +72,11 @@ WAITS int stored_put(const struct backups *b, const struct backup_place *place, 
                      struct slice wrapped_key, struct slice bytes, struct error *err);
 WAITS int stored_get(const struct backups *b, const struct backup_place *place, struct slice name, enum seal_kind kind, size_t size_max,
                      struct arena *arena, struct slice *ret_bytes, struct error *err);
+/* The two steps of stored_get() for a sealed object. The first needs no key. */
+WAITS int stored_fetch(const struct backups *b, const struct backup_place *place, struct slice name, size_t size_max, struct arena *arena,
+                       struct slice *ret_object, struct error *err);
+WAITS int stored_unseal(const struct backups *b, const struct backup_place *place, enum seal_kind kind, struct slice object, size_t size_max,
+                        struct arena *arena, struct slice *ret_bytes, struct error *err);
 /* seal_pack() and seal_unpack() on a worker, with the place's key. Results are in the arena. */
 WAITS int place_pack(const struct backups *b, const struct backup_place *place, enum seal_kind kind, struct slice head, struct slice plain,
                      struct arena *arena, struct slice *ret_sealed, struct error *err);

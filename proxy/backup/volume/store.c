@@ -173,31 +173,45 @@ WAITS static int read_start(const struct backups *b, const struct stored *object
     return stored_read(b, object, 0, size, bytes, err);
 }
 
-WAITS static int read_whole(const struct backups *b, const struct backup_place *place, struct slice name,
-                            enum seal_kind kind, size_t size_max, struct arena *arena,
-                            struct slice *ret_bytes, struct error *err)
+int stored_fetch(const struct backups *b, const struct backup_place *place, struct slice name,
+                 size_t size_max, struct arena *arena, struct slice *ret_object, struct error *err)
 {
-    struct slice bytes = SLICE_NONE, wrapped = SLICE_NONE;
     struct stored object;
-    struct arena own;
     int rc = stored_find(b, place, name, arena, &object, err);
 
     if (rc)
         return rc;
     if (object.size > (place->key ? SEAL_HEAD_MAX + seal_pack_bound(size_max) : size_max))
         return error_set(err, -E_CORRUPT, "the object '%.*s' of the backup is too long", SLICE_ARG(name));
-    if (place->key == NULL)
-        return read_start(b, &object, object.size, arena, ret_bytes, err);
+    return read_start(b, &object, object.size, arena, ret_object, err);
+}
 
+int stored_unseal(const struct backups *b, const struct backup_place *place, enum seal_kind kind,
+                  struct slice object, size_t size_max, struct arena *arena, struct slice *ret_bytes,
+                  struct error *err)
+{
+    struct slice wrapped = SLICE_NONE;
+    int rc = seal_head_decode(object, &wrapped, err);
+
+    if (rc)
+        return rc;
+    struct slice head = slice_of(object.data, SEAL_HEAD_BYTES + wrapped.size);
+    return place_unpack(b, place, kind, head, slice_from(object, head.size), size_max, arena, ret_bytes, err);
+}
+
+WAITS static int read_whole(const struct backups *b, const struct backup_place *place, struct slice name,
+                            enum seal_kind kind, size_t size_max, struct arena *arena,
+                            struct slice *ret_bytes, struct error *err)
+{
+    struct slice object = SLICE_NONE;
+    struct arena own;
+
+    if (place->key == NULL)
+        return stored_fetch(b, place, name, size_max, arena, ret_bytes, err);
     arena_init(&own, OBJECT_ARENA);
-    rc = read_start(b, &object, object.size, &own, &bytes, err);
+    int rc = stored_fetch(b, place, name, size_max, &own, &object, err);
     if (rc == 0)
-        rc = seal_head_decode(bytes, &wrapped, err);
-    if (rc == 0) {
-        struct slice head = slice_of(bytes.data, SEAL_HEAD_BYTES + wrapped.size);
-        rc =
-            place_unpack(b, place, kind, head, slice_from(bytes, head.size), size_max, arena, ret_bytes, err);
-    }
+        rc = stored_unseal(b, place, kind, object, size_max, arena, ret_bytes, err);
     arena_done(&own);
     return rc;
 }

@@ -11,6 +11,7 @@
 #include "proxy/block/api/backups.h"
 #include "proxy/backup/target/state.h"
 #include "proxy/backup/target/pool.h"
+#include "proxy/backup/volume/look.h"
 
 enum { READS_AT_ONCE = 4, AUDIT_ARENA = 64 * 1024 * 1024, ENTRY_ARENA = 4 * 1024 * 1024, PAGE_FULL = 1 };
 
@@ -80,29 +81,38 @@ WAITS static int find_own_key(struct page *p, struct entry *e, struct arena *are
     return backup_key_derive(&p->key.sealer, series, e->key);
 }
 
-WAITS static int open_key(struct page *p, struct entry *e, struct arena *arena)
-{
-    struct backup_place place = {.prefix = slice_str(e->record.prefix), .key = e->key};
-    struct slice wrapped;
-    int rc = backup_wrapped_key(&p->tools, &place, false, arena, &wrapped, &e->err);
+struct opening {
+    const struct recovery_key *with;
+    uint8_t *key;
+};
 
-    if (rc)
-        return rc;
+static int open_key(void *ctx, struct slice wrapped, struct error *err)
+{
+    const struct opening *opening = ctx;
+
     if (wrapped.size != BACKUP_KEY_BYTES + RECOVERY_SEAL_BYTES)
-        return error_set(&e->err, -E_CORRUPT, "the backup's key is damaged");
-    rc = recovery_open(&p->key, BACKUP_KEY_CONTEXT, wrapped, e->key, &e->err);
+        return error_set(err, -E_CORRUPT, "the backup's key is damaged");
+    int rc = recovery_open(opening->with, BACKUP_KEY_CONTEXT, wrapped, opening->key, err);
     return rc == -E_FORBIDDEN ? -E_UNAUTHORIZED : rc; /* Not the target's refusal. */
+}
+
+WAITS static int look(struct page *p, struct entry *e, struct arena *arena, struct backup_info *ret_info)
+{
+    const struct backup_place place = {.prefix = slice_str(e->record.prefix), .key = e->key};
+    struct opening opening = {&p->key, e->key};
+
+    if (p->request->recovery_key.size)
+        return backup_look_opening(&p->tools, &place, open_key, &opening, arena, ret_info, &e->err);
+    int rc = find_own_key(p, e, arena);
+    return rc ? rc : backup_look(&p->tools, &place, arena, ret_info, &e->err);
 }
 
 WAITS static int read_manifest(struct page *p, struct entry *e, struct arena *arena)
 {
     Rs__CinderBackup *b = &e->record;
-    struct backup_place place = {.prefix = slice_str(b->prefix), .key = e->key};
     struct backup_info info;
-    int rc = p->request->recovery_key.size ? open_key(p, e, arena) : find_own_key(p, e, arena);
+    int rc = look(p, e, arena, &info);
 
-    if (rc == 0)
-        rc = backup_look(&p->tools, &place, arena, &info, &e->err);
     if (rc == 0)
         rc = backup_read_about(p->arena, info.about, b, &e->project_name, &e->volume_name);
     if (rc)

@@ -140,6 +140,17 @@ def test_retention_answers(site, s3, vault):
         check(('ringstack:lock_failure' in backup) == warns, (refusal, backup))
 
 
+def test_listing_cost(site, s3, vault):
+    """A list of the backups at a target fetches each manifest once"""
+    _, made = series(site, 3)
+    asked = []
+    s3.refuse = lambda method, key, query: asked.append((method, key))
+    listed, _ = site.command('list', 'far', '--recovery-key', site.key)
+    check({(b['id'], b['error']) for b in listed} == {(backup['id'], None) for _, backup in made}, listed)
+    fetched = collections.Counter(key for method, key in asked if method == 'GET' and '/manifests/' in key)
+    check(list(fetched.values()) == [1, 1, 1], fetched)
+
+
 def test_unreadable_manifest(site, s3, vault):
     """A manifest that the target never gives stops no other backup's verification or import"""
     _, ((_, backup),) = series(site, 1)
@@ -311,5 +322,5 @@ def test_archive(site, s3, vault):
 
 
 run_cases(test_outage, test_lag, test_hollow, test_cut, test_in_cluster, test_older_store, test_retention_answers,
-          test_unreadable_manifest, test_clock_set_back, test_settings, test_throttled, test_archive, test_rehearsal,
-          test_late_take_over, test_control_store, test_second_cloud)
+          test_listing_cost, test_unreadable_manifest, test_clock_set_back, test_settings, test_throttled, test_archive,
+          test_rehearsal, test_late_take_over, test_control_store, test_second_cloud)
