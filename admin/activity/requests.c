@@ -212,17 +212,10 @@ void activity_note_call(struct cloud *cloud, struct http_request *rq, const json
                         const char *project, int rc)
 {
     /* These only read, or are a page of a longer command. */
-    static const char *const unkept[] = {"/projects/owned",
-                                         "/cluster/backup",
-                                         "/volume-backups/list",
-                                         "/rings/preview",
-                                         "/healing/lost",
-                                         "/lost",
-                                         "/logins/test",
-                                         "/targets/check",
-                                         "/projects/removal-state",
-                                         "/users/keys",
-                                         NULL};
+    static const char *const unkept[] = {
+        "/projects/buckets", "/projects/owned",         "/cluster/backup", "/volume-backups/list",
+        "/rings/preview",    "/healing/lost",           "/lost",           "/logins/test",
+        "/targets/check",    "/projects/removal-state", "/users/keys",     NULL};
     struct activity *a = cloud->services->activity;
     int status = rc ? error_http(rc) : 200;
     char action[64];

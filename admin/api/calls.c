@@ -26,6 +26,7 @@
 #include "admin/api/replication_calls.h"
 #include "admin/api/shutdown_calls.h"
 #include "admin/api/target_calls.h"
+#include "admin/projects/buckets.h"
 #include "admin/projects/project_calls.h"
 #include "admin/projects/removal_job.h"
 #include "admin/projects/user_keys.h"
@@ -68,6 +69,7 @@ const struct admin_call admin_calls[] = {
     {GET(NULL, "/verdict", health_verdict)},
     {GET("/usage", "/usage", usage_call), .members = {M("buckets", FLAG, ADMIN_SOCKET_ONLY)}},
     {GET("/projects", NULL, project_call_list)},
+    {ROW("POST", NULL, "/projects/buckets", ACTION_CLUSTER_REMOVE_PROJECT, buckets_call_list)},
     {ROW("POST", "/projects/owned", "/projects/owned", ACTION_CLUSTER_REMOVE_PROJECT, project_call_show),
      .members = {M("project", TEXT, ADMIN_REQUIRED)}},
     {ROW("POST", "/projects/remove", "/projects/remove", ACTION_CLUSTER_REMOVE_PROJECT, project_call_remove),

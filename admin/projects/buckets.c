@@ -8,6 +8,9 @@
 #include "base/json.h"
 #include "base/schedule/flow.h"
 #include "base/log.h"
+#include "base/task_each.h"
+#include "admin/call.h"
+#include "admin/proxy_call.h"
 #include "admin/services.h"
 #include "proxy/s3/lifecycle_work.h"
 
@@ -255,6 +258,77 @@ int buckets_report(struct cloud *cloud, int64_t deadline, json_t **ret_report, s
         return error_set(err, rc, "cannot count the buckets: %s; see 'ringstack health'", error_text(rc));
     }
     *ret_report = answer;
+    return 0;
+}
+
+/* --- The list --- */
+
+enum { LISTED_MAX = 20000, LIST_MS = OPERATOR_CALL_MS - 2 * STEP_MS, LIST_FULL = 1 };
+
+struct list {
+    struct cloud *cloud;
+    int64_t deadline;
+    json_t *projects, *buckets, *failed;
+    bool cut, no_memory;
+};
+
+WAITS static int list_bucket(void *arg, const json_t *project, const struct container_item *item)
+{
+    struct list *list = arg;
+
+    if (json_array_size(list->buckets) == LISTED_MAX)
+        return LIST_FULL;
+    json_t *bucket = json_pack("{s:s, s:s%, s:I}", "project_id", json_text_of(project, "project_id"), "name",
+                               item->name.data, item->name.size, "bytes", (json_int_t)item->bytes);
+    if (json_array_append_new(list->buckets, bucket) != 0)
+        return -ENOMEM;
+    return env_now(list->cloud->env) < list->deadline ? 0 : -ETIMEDOUT;
+}
+
+/* A project that cannot be listed leaves the others whole. */
+WAITS static void list_project(void *arg, uint32_t at)
+{
+    struct list *list = arg;
+    const json_t *project = json_array_get(list->projects, at);
+    int rc = -ETIMEDOUT;
+
+    if (list->cut)
+        return;
+    if (env_now(list->cloud->env) < list->deadline)
+        rc = each_bucket_of(list->cloud, project, list_bucket, list, NULL);
+    list->cut |= rc == LIST_FULL;
+    if (rc >= 0)
+        return;
+    json_t *failure =
+        json_pack("{s:s, s:s}", "project_id", json_text_of(project, "project_id"), "error", error_text(rc));
+    list->no_memory |= json_array_append_new(list->failed, failure) != 0;
+}
+
+int buckets_call_list(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    int rc = proxy_call_check(cloud, err);
+
+    (void)request;
+    if (rc)
+        return rc;
+    struct list list = {.cloud = cloud,
+                        .deadline = cloud_deadline(cloud, LIST_MS),
+                        .projects = all_projects(cloud),
+                        .buckets = json_array(),
+                        .failed = json_array()};
+    task_each(cloud->env->sched, "buckets.list", (uint32_t)json_array_size(list.projects), BUCKETS_AT_ONCE,
+              list_project, &list);
+    json_t *answer =
+        json_pack("{s:o, s:b, s:o}", "buckets", list.buckets, "cut", list.cut, "failed", list.failed);
+    rc = answer && list.projects && !list.no_memory ? 0 : -ENOMEM;
+    json_decref(list.projects);
+    if (rc == 0 && task_cancelled())
+        rc = -ECANCELED;
+    if (rc) {
+        json_decref(answer);
+        return error_set(err, rc, "cannot list the buckets: %s", error_text(rc));
+    }
+    *ret_answer = answer;
     return 0;
 }
 

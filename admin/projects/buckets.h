@@ -19,6 +19,10 @@ struct cloud;
  * "oldest_upload_s"}], "omitted"}, the largest first. A quota that is not set is left out. */
 WAITS int buckets_report(struct cloud *cloud, int64_t deadline, json_t **ret_report, struct error *err);
 
+/* The admin call for {"buckets": [{"project_id", "name", "bytes"}], "cut", "failed": [{"project_id", "error"}]}. */
+WAITS int buckets_call_list(struct cloud *cloud, const json_t *request, json_t **ret_answer,
+                            struct error *err);
+
 /* Visits all buckets until `visit` fails. A project that cannot be listed fails the walk only at its end. */
 typedef WAITS int (*bucket_name_fn)(void *arg, struct slice account, struct slice name);
 WAITS int buckets_each(struct cloud *cloud, bucket_name_fn visit, void *arg);

@@ -107,6 +107,20 @@ def deleted_project(site):
     site.browser.row_says('left-behind', project)
 
 
+def many_projects(site):
+    """The number of requests does not grow with the projects."""
+    browser, count = site.browser, 30
+    for n in range(count):
+        project = site.api.call('POST', 'identity', '/projects', {'project': {'name': f'team-{n}'}})['project']['id']
+        site.api.call('PUT', 'object-store', f'/v1/AUTH_{project}/of-team-{n}')
+    browser.open('keys')
+    browser.js('performance.clearResourceTimings(); location.hash = "#/all-projects/buckets"')
+    find(browser, 'of-team-17')
+    browser.row_says('of-team-17', '\tteam-17')
+    asked = browser.js('return performance.getEntriesByType("resource").map(one => one.name)')
+    check(0 < len(asked) < count / 2, asked)
+
+
 def jobs(site):
     browser, demo, far = site.browser, demo_of(site), new_target(site, 'silent')
     far.outage = 503, 'ServiceUnavailable'
@@ -229,4 +243,5 @@ def late_cancel(site):
 
 
 if __name__ == '__main__':
-    main([all_projects, sentences, jobs, protection, slow_protection, late_cancel, deleted_project], '--no-compute')
+    main([all_projects, sentences, jobs, protection, slow_protection, late_cancel, deleted_project, many_projects],
+         '--no-compute')

@@ -1,6 +1,6 @@
 // The servers, volumes, buckets and backups of every project: #/all-projects has all of them, and /TAB one kind.
 import { useMemo } from 'preact/hooks'
-import { get, list } from '../api/client'
+import { call, get, list } from '../api/client'
 import type { AnyBackup } from '../api/recovery'
 import type { Stored } from '../api/volume'
 import { lastCutList, LIST_MAX, type Service } from '../base/api'
@@ -104,35 +104,53 @@ async function backups(signal: AbortSignal): Promise<Resource[]> {
 }
 
 // Only health knows the projects that were deleted and still own something.
-async function deletedProjects(signal: AbortSignal, warn: (error: Error) => void): Promise<[string, string][]> {
+async function deletedProjects(signal: AbortSignal, warn: (error: Error) => void): Promise<string[]> {
     const health = await get<Health>('cluster', '/health', signal).catch(warn)
     const count = health?.unlisted?.orphaned_resources
     if (count) warn(new Error(t('everywhere.moreDeleted', { count })))
     const findings = health?.checks.filter(check => check.name === 'orphaned_resources') ?? []
-    return findings.flatMap(({ subject_id: id }) => (id ? [[id, id]] : []))
+    return findings.flatMap(({ subject_id: id }) => (id ? [id] : []))
 }
 
-// Swift lists one account at a time.
+interface AllBuckets {
+    buckets: { project_id: string; name: string; bytes?: number }[]
+    cut: boolean
+    failed: { project_id: string; error: string }[]
+}
+
+// The cluster API lists the existing projects in one request. Swift lists the deleted ones, an account at a time.
 async function buckets(signal: AbortSignal, existing: Names, warn: (error: Error) => void): Promise<Resource[]> {
-    const names = new Map([...(await deletedProjects(signal, warn)), ...existing])
-    const found: Resource[] = [],
-        failures: { name: string; reason: string }[] = [],
-        waiting = names.entries()
+    const [listed, deleted] = await Promise.all([
+        call<AllBuckets>('cluster', 'POST', '/projects/buckets', {}, { signal }),
+        deletedProjects(signal, warn),
+    ])
+    const waiting = deleted.values()
     const work = async () => {
-        for (const [owner, project] of waiting) {
-            if (signal.aborted || found.length >= LIST_MAX) return
+        for (const project_id of waiting) {
+            if (signal.aborted || listed.buckets.length >= LIST_MAX) return
             try {
-                for (const b of await listBuckets(signal, accountOf(owner)))
-                    found.push({ ...b, kind: t('saved.bucket'), owner, page: ['objects', b.id] })
+                for (const b of await listBuckets(signal, accountOf(project_id)))
+                    listed.buckets.push({ project_id, name: b.id, bytes: b.bytes })
             } catch (error) {
-                failures.push({ name: project, reason: (error as Error).message })
+                listed.failed.push({ project_id, error: (error as Error).message })
             }
         }
     }
     await Promise.all(Array.from({ length: ACCOUNTS_AT_ONCE }, work))
-    if (found.length >= LIST_MAX) lastCutList.set('buckets')
-    if (failures.length) warn(new Error(t('failedFor', { failed: failures.length, all: names.size, ...failures[0] })))
-    return found
+    if (listed.cut || listed.buckets.length >= LIST_MAX) lastCutList.set('buckets')
+    if (listed.failed.length) {
+        const { project_id, error } = listed.failed[0]
+        const counts = { failed: listed.failed.length, all: existing.size + deleted.length }
+        warn(new Error(t('failedFor', { ...counts, name: existing.get(project_id) ?? project_id, reason: error })))
+    }
+    return listed.buckets.map(({ project_id: owner, name, bytes }) => ({
+        id: name,
+        name,
+        bytes,
+        kind: t('saved.bucket'),
+        owner,
+        page: ['objects', name],
+    }))
 }
 
 const kinds: { tab: string; word: Word; service: Service; load: typeof buckets }[] = [

@@ -19,7 +19,7 @@ RESERVE = 32 * MIB
 READS = '/health /verdict /usage /status /rings /repair /rebuild /traffic /hosts'.split()
 CHANGES = ('/rings/preview /rings/change /rings/apply /rings/discard /rings/pace /repair /maintenance /drives/add '
            '/drives/fail /drives/replace /drives/remove /nodes/reload /join-token /rebuild /lost '
-           '/public-address /hosts/auto-restart /hosts/drain').split()
+           '/public-address /hosts/auto-restart /hosts/drain /projects/buckets').split()
 
 report = Report()
 
@@ -143,6 +143,15 @@ def test_many_buckets(cloud):
     admin, names = Cluster(keystone.at(11)), [f'bucket-{n}' for n in range(count)]
     for name in names:
         fill(swift, name, 'ec-4-2', 1, [20000])
+    with report.test('one call lists the buckets of all projects'):
+        others = {keystone.make('project', f'other-{n}') for n in range(24)}
+        for project in others:
+            check(keystone.at(1).raw('PUT', f'/v1/AUTH_{project}/theirs')[0] == 201)
+        wanted = {(keystone.project, name, 20000) for name in names} | {(project, 'theirs', 0) for project in others}
+        until('the sizes are summed up', lambda: wanted == {
+            (b['project_id'], b['name'], b['bytes']) for b in admin.post('/projects/buckets')['buckets']})
+        answer = admin.post('/projects/buckets')
+        check((len(answer['buckets']), answer['cut'], answer['failed']) == (len(wanted), False, []))
     with report.test('the search for lost objects reads many small shards with one scan'):
         before = counter(cloud, 'kv_scans')
         check(admin.lost() == ([], 0))
@@ -152,6 +161,10 @@ def test_many_buckets(cloud):
             lose(f'{cloud.data}/drive{drive}')
         until('three are out', lambda: all(admin.drive(d)['state'] == 'out of service' for d in (0, 1, 2)))
         check({e['container'] for e in admin.lost()[0] if e['kind'] == 'object'} == set(names))
+    with report.test('projects whose accounts have no quorum are named, and the others are listed'):
+        answer = admin.post('/projects/buckets')
+        listed, failed = ({one['project_id'] for one in answer[part]} & others for part in ('buckets', 'failed'))
+        check(listed and failed and listed == others - failed, answer['failed'])
 
 
 def test_status(lab, cluster, machines):
