@@ -18,7 +18,7 @@ import { pathsOf } from '../src/objects/archive'
 import { timeLeft, toleranceText } from '../src/operator/cluster'
 import { csvCell } from '../src/operator/usage'
 import { settled } from '../src/pages/server-clone'
-import { place } from '../src/pages/topology'
+import { place, Topology } from '../src/pages/topology'
 
 test('errors say the sentence of each service', () => {
     const forms: [string, string][] = [
@@ -141,6 +141,16 @@ test('devices that would lie on each other get rows of their own', () => {
         ({ id, name: id, kind: 'server' as const, href: '', links: networks.map(n => ({ network: String(n), address: '' })) })
     const placed = place([device('router', 0, 2), device('a', 0), device('b', 1), device('c', 2), device('alone')], Number)
     assert.deepEqual(placed.map(p => [p.device.id, p.first, p.row]), [['router', 0, 0], ['a', 0, 1], ['b', 1, 1], ['c', 2, 0], ['alone', 0, 2]])
+})
+
+test('the drawing looks at each port and subnet a few times, however many networks there are', () => {
+    let looks = 0
+    const networks = Array.from({ length: 200 }, (_, n) => ({ id: `n${n}`, name: `n${n}` }))
+    const parts = [...networks, networks[7]].map(({ id }) =>
+        ({ get network_id() { looks++; return id }, device_id: id, fixed_ips: [], cidr: `cidr-of-${id}` }))
+    const drawn = JSON.stringify(Topology({ networks, subnets: parts, routers: [], servers: [], ports: parts }))
+    assert.ok(looks < 10 * parts.length, `${looks} looks`)
+    assert.equal(drawn.match(/cidr-of[^"]*/)?.[0], 'cidr-of-n7, cidr-of-n7')   // The network with the most ports is first.
 })
 
 test('a sparse upload has every byte of the file, and no block of zeros', async () => {

@@ -43,9 +43,20 @@ export function place(devices: Device[], column: (network: string) => number): {
     })
 }
 
+function byNetwork(things: Json[]): Map<string, Json[]> {
+    const groups = new Map<string, Json[]>()
+    for (const thing of things) {
+        const group = groups.get(thing.network_id) ?? []
+        group.push(thing)
+        groups.set(thing.network_id, group)
+    }
+    return groups
+}
+
 export function Topology({ networks, subnets, routers, servers, ports }: Record<'networks' | 'subnets' | 'routers' | 'servers' | 'ports', Json[]>) {
+    const portsOf = byNetwork(ports), subnetsOf = byNetwork(subnets)
     // The outside is at the left; then the networks that are used most.
-    const weight = (n: Json) => (n['router:external'] ? 1e6 : 0) + ports.filter(p => p.network_id === n.id).length
+    const weight = (n: Json) => (n['router:external'] ? 1e6 : 0) + (portsOf.get(n.id)?.length ?? 0)
     const columns = [...networks].sort((a, b) => weight(b) - weight(a))
     const number = new Map(columns.map((n, i) => [n.id as string, i]))
     const column = (network: string) => number.get(network) ?? -1, x = (index: number) => LEFT + index * COLUMN
@@ -56,7 +67,7 @@ export function Topology({ networks, subnets, routers, servers, ports }: Record<
             {columns.map((n, i) => <a key={n.id} href={link('networks', n.id)}>
                 <g class={`net n${i % 6}`}><rect x={x(i) - 4} y={TOP - 14} width={8} height={height - TOP + 8} rx={4} />
                     <text x={x(i) - 4} y={16}>{cut(nameOf(n), 26)}</text>
-                    <text class="small" x={x(i) - 4} y={33}>{cut(subnets.filter(s => s.network_id === n.id).map(s => s.cidr).join(', '), 32)}</text></g></a>)}
+                    <text class="small" x={x(i) - 4} y={33}>{cut((subnetsOf.get(n.id) ?? []).map(s => s.cidr).join(', '), 32)}</text></g></a>)}
             {placed.map(({ device: d, first, row }) => {
                 const y = TOP + row * ROW + ROW / 2 - 6, box = x(first) + 28, middle = box + BOX / 2
                 const links = d.links.filter(l => column(l.network) >= 0), near = links.find(l => column(l.network) === first)
