@@ -58,13 +58,16 @@ INNER_PAGES = {'admin': 'users/{user} projects/{project} quotas/{project} groups
                          'security/{security_group} objects/full all-backups/full search/n1'}
 NO_LISTS = re.compile(r'}$|/(\w*associate\w*|startup|shutdown|reboot|auth|file|files|filesystems|payload)$')
 # A page is loaded once nothing has been under way for QUIET_MS: an answer can lead to further requests.
-LOAD_PAGE = '''const [page, done] = arguments, QUIET_MS = 100, began = performance.now()
-    let ended
+# A look that comes late means that the page was being drawn.
+LOAD_PAGE = '''const [page, done] = arguments, QUIET_MS = 100, LATE_MS = 40, began = performance.now()
+    let ended, looked = began
     performance.setResourceTimingBufferSize(1e5)
     performance.clearResourceTimings()
     location.hash = '#/' + page
     const look = setInterval(() => {
-        if (!test.loaded()) return ended = undefined
+        const late = performance.now() - looked > LATE_MS
+        looked = performance.now()
+        if (late || !test.loaded()) return ended = undefined
         ended ??= performance.now()
         if (performance.now() - ended < QUIET_MS) return
         clearInterval(look)
