@@ -1,7 +1,9 @@
 #!/usr/bin/env tests/python
 """Times each command, API list and dashboard page once, on a small and on a large cloud.
 
-    tools/isolate tests/bench/survey_bench.py [COUNT...]      volumes, buckets and so on of each cloud: 20 and 3000
+    PYTHONPATH=tools:tests/web tools/isolate tests/bench/survey_bench.py [COUNT...]
+
+  COUNT   volumes, buckets and so on of each cloud (20 and 3000)
 
 Prints JSON lines with a figure for each cloud, the slowest on the last cloud first, and then what was not timed.
 Each cloud is one process without a hypervisor, so its servers are in ERROR. Pages are loaded in headless Chromium."""
@@ -18,6 +20,8 @@ from pathlib import Path
 
 import boto3
 
+import commands
+from harness import site_of
 from testkit import s3_client
 from testkit.cloud import PASSWORD, PROGRAM, TOP, Client, Cloud, check, until
 from testkit.fake_s3 import KEYS, FakeS3
@@ -25,10 +29,6 @@ from testkit.personas import Keystone
 from testkit.routes import all_routes, path_of
 from testkit.targets import add_target
 from testkit.tenant import Caller, Tenant
-
-sys.path += [TOP + '/tools', TOP + '/tests/web']
-import commands   # noqa: E402
-from harness import site_of   # noqa: E402
 
 WRITERS, BULK, PATIENCE_S, QUIET_S = 16, 100, 120, 1
 # By who runs them. The operator's go to the node's socket, and the offline ones run once the node has stopped.

@@ -142,25 +142,28 @@ def test_many_buckets(cloud):
     keystone, swift, count = Keystone(cloud), cloud.client(), 300
     admin, names = Cluster(keystone.at(11)), [f'bucket-{n}' for n in range(count)]
     for name in names:
-        fill(swift, name, 'ec-4-2', 1, [20000])
+        fill(swift, name, 'ec-4-2', 4, [20000])
     with report.test('one call lists the buckets of all projects'):
-        others = {keystone.make('project', f'other-{n}') for n in range(24)}
+        others = {keystone.make('project', f'other-{n}') for n in range(64)}
         for project in others:
             check(keystone.at(1).raw('PUT', f'/v1/AUTH_{project}/theirs')[0] == 201)
-        wanted = {(keystone.project, name, 20000) for name in names} | {(project, 'theirs', 0) for project in others}
+        wanted = {(keystone.project, name, 80000) for name in names} | {(project, 'theirs', 0) for project in others}
         until('the sizes are summed up', lambda: wanted == {
             (b['project_id'], b['name'], b['bytes']) for b in admin.post('/projects/buckets')['buckets']})
         answer = admin.post('/projects/buckets')
         check((len(answer['buckets']), answer['cut'], answer['failed']) == (len(wanted), False, []))
     with report.test('the search for lost objects reads many small shards with one scan'):
-        before = counter(cloud, 'kv_scans')
-        check(admin.lost() == ([], 0))
-        check(counter(cloud, 'kv_scans') - before < count)
+        def count_scans():
+            before = counter(cloud, 'kv_scans')
+            check(admin.lost() == ([], 0))
+            return counter(cloud, 'kv_scans') - before
+        until('a search runs without the scans of background work', lambda: count_scans() < count)
     with report.test('it misses no object at the end of a scan'):
         for drive in 1, 2, 3:
             lose(f'{cloud.data}/drive{drive}')
         until('three are out', lambda: all(admin.drive(d)['state'] == 'out of service' for d in (0, 1, 2)))
-        check({e['container'] for e in admin.lost()[0] if e['kind'] == 'object'} == set(names))
+        lost = {(e['container'], e['name']) for e in admin.lost()[0] if e['kind'] == 'object'}
+        check(len(lost) == 4 * count, len(lost))
     with report.test('projects whose accounts have no quorum are named, and the others are listed'):
         answer = admin.post('/projects/buckets')
         listed, failed = ({one['project_id'] for one in answer[part]} & others for part in ('buckets', 'failed'))
