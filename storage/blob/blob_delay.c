@@ -45,6 +45,8 @@ int64_t blob_link_extra_time(const struct blob_client *client)
     int64_t now = env_now(client->env), shortest = INT64_MAX;
     uint32_t own = rpc_node(client->rpc) % BLOB_DELAY_SLOTS, nodes = 0;
 
+    if (now < rpc_congested_until(client->rpc))
+        return blob_extra_time(client);
     for (uint32_t i = 0; i < BLOB_DELAY_SLOTS; i++) {
         const struct blob_delay *delay = &client->delays[pace_task_yields()].node[i];
 
@@ -54,10 +56,8 @@ int64_t blob_link_extra_time(const struct blob_client *client)
         if (delay->longest < shortest)
             shortest = delay->longest;
     }
-    /* One slow node says nothing about this node's link, unless a link is known to be full. */
-    if (nodes == 0 || (nodes == 1 && now >= rpc_congested_until(client->rpc)))
-        return 0;
-    return extra_time_for(shortest) ? blob_extra_time(client) : 0;
+    /* One slow node says nothing about this node's link. */
+    return nodes > 1 && extra_time_for(shortest) ? blob_extra_time(client) : 0;
 }
 
 int64_t blob_readers_extra_time(const struct blob_client *client, size_t bytes)

@@ -24,7 +24,7 @@ struct blob_delays {
 void blob_note_delay(struct blob_client *client, uint32_t node, int64_t sent_at, int64_t done_at);
 /* What a call gets in addition to its time-out, in ns. It may queue behind the calls to any node. */
 int64_t blob_extra_time(const struct blob_client *client);
-/* The same if all other nodes that were asked answer late: then the link is to blame, and no drive. Else 0. */
+/* The same if a link is full, or all other nodes answer late: then the link is to blame, and no drive. Else 0. */
 int64_t blob_link_extra_time(const struct blob_client *client);
 /* A large segment may wait behind those of this loop's other readers, before any answer has shown the queue. */
 int64_t blob_readers_extra_time(const struct blob_client *client, size_t bytes);

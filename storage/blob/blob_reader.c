@@ -380,6 +380,17 @@ static int64_t queued_time(const struct blob_reader *r, const struct segment_rea
     return 0;
 }
 
+/* While a link is full, the queue may be at the device's node. Another answer of that node rules this out. */
+static bool is_to_blame(const struct blob_reader *r, const struct segment_read *s, uint32_t late)
+{
+    if (link_extra_time(r, s) == 0 || s->node[late] == rpc_node(r->client->rpc))
+        return true;
+    for (uint32_t f = 0; f < fragments(s); f++)
+        if (s->good >> f & 1 && s->node[f] == s->node[late])
+            return true;
+    return false;
+}
+
 /* Those that fly are late: asks for as many others, unless that was done too often lately. */
 static void hedge(struct blob_reader *r, struct segment_read *s)
 {
@@ -390,8 +401,9 @@ static void hedge(struct blob_reader *r, struct segment_read *s)
         s->hedge_at = now + LOOK_MS * NS_PER_MS;
         return;
     }
+    s->late |= s->flying;
     for (uint32_t f = 0; f < fragments(s); f++)
-        if (s->flying >> f & 1 && (s->late |= UINT32_C(1) << f))
+        if (s->flying >> f & 1 && is_to_blame(r, s, f))
             pace_late(r->client->paces, s->device[f], PACE_BLOB_READ, now);
     if (!s->poor && !pace_may_hedge(r->client->paces)) {
         s->poor = true;
