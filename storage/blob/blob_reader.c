@@ -71,6 +71,7 @@ struct segment_read {
     uint64_t          checksum;
     bool              checksum_known;
     int64_t           asked_at, hedge_at, answered_at;
+    int64_t           usual;                   /* From 'asked_at' until the first hedge is due, without any queue. */
     int64_t           remote_took;             /* The longest answer of another node; 0: none yet. */
     bool              poor;                    /* A hedge was due, and the budget spent. */
     uint32_t          late;                    /* Fragments whose device kept us waiting. */
@@ -316,6 +317,7 @@ static void segment_ask(struct blob_reader *r, struct segment_read *s)
     ask_first(r, s);
     s->hedge_at = s->asked_at + r->hedge_delay + pace_patience(r->client->paces, PACE_BLOB_READ, s->device, s->flying) +
                   s->ahead * CHUNK_READ_MS * NS_PER_MS;
+    s->usual = s->hedge_at - s->asked_at;
 }
 
 /* --- Answers. --- */
@@ -380,17 +382,6 @@ static int64_t queued_time(const struct blob_reader *r, const struct segment_rea
     return 0;
 }
 
-/* While a link is full, the queue may be at the device's node. Another answer of that node rules this out. */
-static bool is_to_blame(const struct blob_reader *r, const struct segment_read *s, uint32_t late)
-{
-    if (link_extra_time(r, s) == 0 || s->node[late] == rpc_node(r->client->rpc))
-        return true;
-    for (uint32_t f = 0; f < fragments(s); f++)
-        if (s->good >> f & 1 && s->node[f] == s->node[late])
-            return true;
-    return false;
-}
-
 /* Those that fly are late: asks for as many others, unless that was done too often lately. */
 static void hedge(struct blob_reader *r, struct segment_read *s)
 {
@@ -402,12 +393,13 @@ static void hedge(struct blob_reader *r, struct segment_read *s)
         return;
     }
     s->late |= s->flying;
+    /* As in take(), drives are not judged beside a full link: the queue may be at their node. */
     for (uint32_t f = 0; f < fragments(s); f++)
-        if (s->flying >> f & 1 && is_to_blame(r, s, f))
+        if (s->flying >> f & 1 && link_extra_time(r, s) == 0)
             pace_late(r->client->paces, s->device[f], PACE_BLOB_READ, now);
     if (!s->poor && !pace_may_hedge(r->client->paces)) {
         s->poor = true;
-        s->hedge_at += (PACE_HEDGE_POOR_TIMES - 1) * patience;
+        s->hedge_at += (PACE_HEDGE_POOR_TIMES - 1) * s->usual;
         return;
     }
     counter_inc(blob_reads_hedged);

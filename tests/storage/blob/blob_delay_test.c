@@ -238,11 +238,11 @@ static void delay__a_hung_drive_beside_a_full_link_is_hedged(void **state)
         f->life->blobs->directory.device_up = is_always_up;
         run_transfers(f, upload, 1);
         f->cluster.net.cut[node][1] = true;
-        assert_in_range(run_transfers(f, download_beside_slow_uploads, 1), 0, 4);
-        for (int again = 0; again < 20; again++)
-            run_transfers(f, download_beside_slow_uploads, 1);
-        assert_int_equal(f->failure, 0);
-        assert_int_equal(f->blamed, 0); /* The node has one drive, so its link may be the cause. */
+        for (int round = 0; round < 20; round++) { /* Enough to spend the budget of hedges. */
+            assert_in_range(run_transfers(f, download_beside_slow_uploads, 1), 0, 4);
+            assert_int_equal(f->failure, 0);
+        }
+        assert_int_equal(f->blamed, 0); /* The node's link may be the cause. */
         stop(f);
     }
 }
