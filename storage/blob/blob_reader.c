@@ -370,8 +370,8 @@ static void take(struct blob_reader *r, struct segment_read *s, const struct rpc
         pace_look(r->client->paces, s->device[f], &(struct pace_view) { 0 });
 }
 
-/* How long the link's queue may hold up the calls that fly. The longest recent call may be an upload's, or a sick drive's.
- * A fragment that has come by the same link tells better. */
+/* How long the link's queue may hold up the calls that fly; 0 if all are to this node. The longest recent call may be an
+ * upload's, or a sick drive's. So the time of a fragment that has come from another node is the better estimate. */
 static int64_t queued_time(const struct blob_reader *r, const struct segment_read *s)
 {
     int64_t longest = link_extra_time(r, s), likely = SIBLING_MS * NS_PER_MS + SIBLING_TIMES * s->remote_took;
