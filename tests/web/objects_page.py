@@ -2,6 +2,14 @@
 from urllib.parse import quote
 
 from harness import check
+from tenant import do
+
+
+def share(browser, name, **values):
+    do(browser, name, '@objects.share', **values)
+    url = browser.js('return new URL(arguments[0].textContent).href', browser.find('dialog .copy code'))
+    browser.dismiss()
+    return url
 
 
 class Container:

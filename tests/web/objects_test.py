@@ -15,7 +15,7 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
 from harness import awkward, check, main
-from objects_page import Container
+from objects_page import Container, share
 from tenant import create, do, follow, only_looks, remove
 from testkit import s3_client
 from testkit.replication import versioned
@@ -62,13 +62,6 @@ def fetch(site, url):
             return answer.status, answer.headers, answer.read()
     except urllib.error.HTTPError as error:
         return error.code, error.headers, error.read()
-
-
-def share(browser, name, **values):
-    do(browser, name, '@objects.share', **values)
-    url = browser.js('return new URL(arguments[0].textContent).href', browser.find('dialog .copy code'))
-    browser.dismiss()
-    return url
 
 
 def uploads(site):

@@ -1,6 +1,6 @@
-// account/files.ts - settings for command-line clients: openrc, clouds.yaml and S3's environment.
+// account/files.ts - settings for clients: openrc, clouds.yaml and those of S3 clients.
 import { call } from '../api/client'
-import type { Ec2Credential, Endpoint, ProjectToken } from '../api/identity'
+import type { Endpoint, ProjectToken } from '../api/identity'
 import { saveText, shellQuote } from '../base/save'
 import { session } from '../base/session'
 
@@ -111,8 +111,8 @@ export function openrc(to: Connection, credential?: Secret): string {
     )
 }
 
-// A JSON string is a YAML string.
-const yamlText = (text: string): string => JSON.stringify(text)
+// A JSON string is also one in YAML, JavaScript and Python.
+const quoted = (text: string): string => JSON.stringify(text)
 
 export function cloudsYaml(to: Connection, credential?: Secret): string {
     const [type, auth] = authOf(to, credential)
@@ -122,15 +122,15 @@ export function cloudsYaml(to: Connection, credential?: Secret): string {
         '  ringstack:',
         `    auth_type: ${type}`,
         '    identity_api_version: 3',
-        `    region_name: ${yamlText(to.region)}`,
+        `    region_name: ${quoted(to.region)}`,
         ...(to.authCa
             ? [
                   '    # Download this file from the dashboard, and correct the path if you put it elsewhere.',
-                  `    cacert: ${yamlText(`~/${CA_FOLDER}/${to.authCa.file}`)}`,
+                  `    cacert: ${quoted(`~/${CA_FOLDER}/${to.authCa.file}`)}`,
               ]
             : []),
         '    auth:',
-        ...Object.entries(auth).map(([name, value]) => `      ${name}: ${yamlText(value)}`),
+        ...Object.entries(auth).map(([name, value]) => `      ${name}: ${quoted(value)}`),
         '',
     ].join('\n')
 }
@@ -139,11 +139,98 @@ export const saveOpenrc = async (credential?: Secret) => saveText('openrc', open
 export const saveCloudsYaml = async (credential?: Secret) =>
     saveText('clouds.yaml', cloudsYaml(await connection(), credential))
 
-// us-east-1 is accepted whichever S3 region the cloud has.
-export const s3Environment = (to: Connection, key: Ec2Credential): string =>
+export interface S3Key {
+    access: string
+    secret: string
+    bucket?: string // The only one that the key reaches.
+}
+
+// It is accepted whichever S3 region the cloud has.
+export const S3_REGION = 'us-east-1'
+
+// The JavaScript SDK reads only AWS_REGION, and boto3 only AWS_DEFAULT_REGION.
+export const s3Environment = (to: Connection, key: S3Key): string =>
+    'unset AWS_SESSION_TOKEN\n' +
     exports({
         AWS_ACCESS_KEY_ID: key.access,
         AWS_SECRET_ACCESS_KEY: key.secret,
         AWS_ENDPOINT_URL: to.s3Url,
-        AWS_DEFAULT_REGION: 'us-east-1',
-    }) + trust('AWS_CA_BUNDLE', to.s3Ca)
+        AWS_REGION: S3_REGION,
+        AWS_DEFAULT_REGION: S3_REGION,
+    }) +
+    trust('AWS_CA_BUNDLE', to.s3Ca)
+
+// Before version 2.13, aws ignores AWS_ENDPOINT_URL.
+const forAws = (to: Connection, key: S3Key): string =>
+    s3Environment(to, key) +
+    `aws --endpoint-url "$AWS_ENDPOINT_URL" s3 ls${key.bucket ? ' ' + shellQuote('s3://' + key.bucket) : ''}\n`
+
+function forRclone({ s3Url, s3Ca }: Connection, { access, secret, bucket }: S3Key): string {
+    // A remote of the same name would be replaced.
+    const remote = 'ringstack-' + access.slice(-6).toLowerCase()
+    const settings = Object.entries({
+        provider: 'Other',
+        endpoint: s3Url,
+        region: S3_REGION,
+        access_key_id: access,
+        secret_access_key: secret,
+        force_path_style: true,
+        no_check_bucket: !!bucket, // The check tries to create the bucket.
+    }).map(([name, value]) => shellQuote(`${name}=${value}`))
+    // Debian 12's rclone fails while AWS_CA_BUNDLE is set.
+    const rclone = s3Ca ? 'AWS_CA_BUNDLE= rclone --ca-cert "$RINGSTACK_CA"' : 'rclone'
+    return (
+        trust('RINGSTACK_CA', s3Ca) +
+        `rclone config create ${shellQuote(remote)} s3 ${settings.join(' \\\n    ')} >/dev/null\n` +
+        `${rclone} lsf ${shellQuote(`${remote}:${bucket ?? ''}`)}\n`
+    )
+}
+
+const lines = (...all: (string | undefined)[]): string => all.filter(line => line !== undefined).join('\n') + '\n'
+
+const forJavaScript = ({ s3Url, s3Ca }: Connection, { access, secret, bucket }: S3Key): string =>
+    lines(
+        '// npm install @aws-sdk/client-s3, and save this as s3.mjs',
+        'import { S3 } from "@aws-sdk/client-s3"',
+        '',
+        'const s3 = new S3({',
+        `    endpoint: ${quoted(s3Url)},`,
+        `    region: ${quoted(S3_REGION)},`,
+        '    forcePathStyle: true,',
+        `    credentials: { accessKeyId: ${quoted(access)}, secretAccessKey: ${quoted(secret)} },`,
+        s3Ca && `    requestHandler: { httpsAgent: { ca: ${quoted(s3Ca.pem)} } },`,
+        '})',
+        `console.log(await s3.${bucket ? `listObjectsV2({ Bucket: ${quoted(bucket)} })` : 'listBuckets({})'})`,
+    )
+
+const forBoto = ({ s3Url, s3Ca }: Connection, { access, secret, bucket }: S3Key): string =>
+    lines(
+        s3Ca && 'import pathlib',
+        'import boto3',
+        'from botocore.config import Config',
+        '',
+        s3Ca &&
+            lines(
+                `ca = pathlib.Path.home() / ${quoted(`${CA_FOLDER}/${s3Ca.file}`)}`,
+                'ca.parent.mkdir(parents=True, exist_ok=True)',
+                `ca.write_text(${quoted(s3Ca.pem)})`,
+            ),
+        's3 = boto3.client(',
+        '    "s3",',
+        `    endpoint_url=${quoted(s3Url)},`,
+        `    region_name=${quoted(S3_REGION)},`,
+        `    aws_access_key_id=${quoted(access)},`,
+        `    aws_secret_access_key=${quoted(secret)},`,
+        '    config=Config(signature_version="s3v4", s3={"addressing_style": "path"}),',
+        s3Ca && '    verify=str(ca),',
+        ')',
+        `print(s3.${bucket ? `list_objects_v2(Bucket=${quoted(bucket)})` : 'list_buckets()'})`,
+    )
+
+// Each text works on a machine that has only the client, and ends with a listing.
+export const S3_CLIENTS: Record<string, (to: Connection, key: S3Key) => string> = {
+    aws: forAws,
+    rclone: forRclone,
+    JavaScript: forJavaScript,
+    'Python (boto3)': forBoto,
+}

@@ -1,6 +1,4 @@
 // S3 keys that reach one bucket. Each is an IAM user whose path names the bucket, with a built-in policy.
-import { Authority } from '../account/authority'
-import { connection } from '../account/files'
 import { when } from '../base/format'
 import { useLive } from '../base/live'
 import { t } from '../base/words'
@@ -8,9 +6,9 @@ import { Create } from '../pages/resource'
 import { tell } from '../ui/dialog'
 import { List } from '../ui/list'
 import { Trouble } from '../ui/notices'
-import { Copy, Facts } from '../ui/parts'
 import type { Action } from '../ui/table'
 import { first, iam, iamList } from './iam'
+import { KeySettings } from './key-settings'
 import { textOf } from './s3'
 
 interface BucketKey {
@@ -63,7 +61,6 @@ async function removeKey(UserName: string): Promise<void> {
 }
 
 async function createKey(bucket: string, UserName: string, writes: boolean): Promise<void> {
-    const { s3Url } = await connection()
     await iam('CreateUser', {
         UserName,
         Path: pathOf(bucket) + (writes ? 'write/' : 'read/'),
@@ -79,17 +76,10 @@ async function createKey(bucket: string, UserName: string, writes: boolean): Pro
         })
     tell(
         t('account.s3Key'),
-        <div class="secrets">
+        <>
             <p>{t('bucketKeyOnce')}</p>
-            <Facts
-                facts={[
-                    ['account.endpoint', <Copy text={s3Url} />],
-                    ['account.accessKey', <Copy text={first(key, 'AccessKeyId')} />],
-                    ['account.secretKey', <Copy text={first(key, 'SecretAccessKey')} />],
-                ]}
-            />
-            <Authority service="s3" />
-        </div>,
+            <KeySettings access={first(key, 'AccessKeyId')} secret={first(key, 'SecretAccessKey')} bucket={bucket} />
+        </>,
     )
 }
 

@@ -8,6 +8,7 @@ import { t, type Word } from '../base/words'
 import { firstNames, folderLink, folderOf } from '../objects/actions'
 import { Files, FolderTools, OneObject, Versions } from '../objects/browse'
 import { ObjectJobs, runJob } from '../objects/jobs'
+import { BucketNameCaution } from '../objects/key-settings'
 import { Lifecycle, listPolicies } from '../objects/lifecycle'
 import '../objects/objects.css'
 import { Replication } from '../objects/replication'
@@ -32,6 +33,7 @@ const newContainer = (): Form => ({
         { name: 'policy', word: 'storagePolicy', kind: 'select', hint: 'storagePolicyHint',
             options: async () => (await listPolicies()).map(p => ({ value: p.name, text: p.default ? `${p.name} (${t('usual')})` : p.name })) },
     ],
+    body: ({ name }) => <BucketNameCaution name={name} />,
     submit: async ({ name, policy }) => {
         const { status } = await swift('PUT', containerPath(name), { headers: policy ? { 'X-Storage-Policy': policy } : {} })
         if (status === 202) throw new Error(t('objectExists', { name }))
