@@ -75,6 +75,16 @@ static bool ends_with_slash(const char *name)
     return name[0] && name[strlen(name) - 1] == '/';
 }
 
+/* As with mv, a final slash names the folder that an object moves into. */
+static int move_into_folder(struct api_call *call, Rs__ObjectJob *job)
+{
+    if (job->action != JOB_ACTION(RENAME_OBJECT) || !ends_with_slash(job->to) || ends_with_slash(job->name))
+        return 0;
+    const char *slash = strrchr(job->name, '/');
+    job->to = arena_printf(&call->rq->arena, "%s%s", job->to, slash ? slash + 1 : job->name);
+    return job->to ? 0 : -ENOMEM;
+}
+
 static int read_job(struct api_call *call, Rs__ObjectJob *job)
 {
     struct error *err = &call->err;
@@ -101,6 +111,9 @@ static int read_job(struct api_call *call, Rs__ObjectJob *job)
         return error_set(err, 400, "\"version\" is the ID of a version, for delete-object.");
     if (of_folder && (!ends_with_slash(job->name) || (job->to[0] && !ends_with_slash(job->to))))
         return error_set(err, 400, "The name of a folder ends with a slash.");
+    rc = move_into_folder(call, job);
+    if (rc)
+        return rc;
     if (job_renames(job) && (strcmp(job->name, job->to) == 0 ||
                              (of_folder && slice_starts(slice_str(job->to), slice_str(job->name)))))
         return error_set(err, 400, "Nothing can be moved into itself.");

@@ -168,6 +168,14 @@ with Cloud() as cloud:
         s3.put_object(Bucket=bucket, Key='h/f/f/y')
         refused('would stay in the folder', 'rename-folder', bucket, name='h/f/', to='h/')
 
+    with report.test('an object that is renamed to a folder moves into it'):
+        bucket = filled('one', 'f/two', 'f/one', 'marker/')
+        done('rename-object', bucket, name='one', to='archive/')
+        done('rename-object', bucket, name='f/two', to='archive/')
+        done('rename-object', bucket, name='marker/', to='other/')
+        refused('"archive/one" exists already', 'rename-object', bucket, name='f/one', to='archive/')
+        check(names(bucket) == ['archive/one', 'archive/two', 'f/one', 'other/'])
+
     with report.test('a rename keeps encryption, metadata, tags, ACLs, parts and expiry, also under a full quota'):
         bucket, key = new_bucket(s3), kms.create_key()['KeyMetadata']['Arn']
         extras = dict(Metadata={'who': 'me'}, ContentType='text/x-odd', CacheControl='max-age=5', Tagging='k=v',
