@@ -114,7 +114,7 @@ cloud.process.args += ['--public-url', f'object=https://{HOST}:{cloud.base + 1}'
 with cloud, site_of(cloud) as site:
     site.browser.driver.execute_cdp_cmd('Security.setIgnoreCertificateErrors', {'ignore': True})
     site.browser.driver.get(f'https://127.0.0.1:{cloud.base + 11}/')
-    run_tests(report, site, [files_bring_the_ca, client_settings, refused_names, share_links])
+    run_tests(report, site, [client_settings, files_bring_the_ca, refused_names, share_links])
     if (SDK / '@aws-sdk/client-s3').exists():
         run_tests(report, site, [javascript_settings])
     else:

@@ -1,4 +1,6 @@
 """A container on the dashboard's object pages."""
+import io
+import tarfile
 from urllib.parse import quote
 
 from harness import check
@@ -25,6 +27,18 @@ class Container:
 
     def put(self, name, data=None, query='', headers=None):
         check(self.send('PUT', name, name.encode() if data is None else data, query, headers)[0] == 201, name)
+
+    def put_all(self, names):
+        """In one request."""
+        packed = io.BytesIO()
+        with tarfile.open(fileobj=packed, mode='w') as tar:
+            for name in names:
+                tar.addfile(tarfile.TarInfo(name))
+        self.api.call('PUT', 'object-store', self.path + '?extract-archive=tar', packed.getvalue())
+
+    def set_versioning(self, status):
+        body = f'<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>'
+        check(self.s3('PUT', '?versioning', body.encode())[0] == 200)
 
     def put_segmented(self, name, holder, segment):
         holder.put(segment)

@@ -5,6 +5,7 @@ import glob
 import io
 import json
 import os
+import time
 import urllib.error
 import urllib.parse
 import urllib.request
@@ -14,10 +15,11 @@ from concurrent.futures import ThreadPoolExecutor
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
-from harness import awkward, check, main
+from harness import Api, awkward, check, main
 from objects_page import Container, share
 from tenant import create, do, follow, only_looks, remove
 from testkit import s3_client
+from testkit.keystone import demo_password
 from testkit.replication import versioned
 from testkit.targets import add_target, endpoint_of
 
@@ -272,7 +274,7 @@ def sorting(site):
     browser.click('Size', '.sort')
     begins_with(browser, 'b', 'c-Report', 'a-report', 'd/')
     browser.write(browser.find('[data-find]'), 'REPO')
-    begins_with(browser, 'c-Report', 'a-report')
+    begins_with(browser, 'd/report', 'c-Report', 'a-report')
     browser.write(browser.find('[data-find]'), 'd/port')
     begins_with(browser, 'd/report')
 
@@ -576,11 +578,8 @@ def self_service(site):
 def versions(site):
     browser, name = site.browser, awkward('doc')
 
-    def titles():
-        return browser.js('return [...document.querySelectorAll("tr[data-id]")].map(e => e.dataset.title)')
-
     def rows(count):
-        return browser.until(f'{count} versions', lambda: len(titles()) == count and titles())
+        return browser.until(f'{count} versions', lambda: len(titles_of(browser)) == count and titles_of(browser))
 
     for box in Container(site, 'history'), Container(site, 'history-s3'):
         if box.name == 'history-s3':
@@ -612,6 +611,298 @@ def versions(site):
         create(browser, '@container.suspendVersions')
         check(box.header('X-Versions-Enabled') == 'False')
         remove_container(site, box, name)
+
+
+def both_stores(site, name, **headers):
+    """A bucket that the page reaches by Swift, and one that it reaches by S3."""
+    boxes = Container(site, name, **headers), Container(site, name + '-s3', **headers)
+    boxes[1].deny_deletion()
+    return boxes
+
+
+def titles_of(browser):
+    return browser.js('return [...document.querySelectorAll("tr[data-id]")].map(e => e.dataset.title)')
+
+
+def suspended_versions(site):
+    """Each change that replaces the version "null" names it first."""
+    browser = site.browser
+
+    def sizes(box, name):
+        listed = site.api.get('object-store', f'{box.path}?format=json&versions&prefix={name}')
+        return [version['bytes'] for version in listed if version['name'] == name and version['bytes']]
+
+    def warns(text, submit=True):
+        browser.until(text, lambda: text in browser.find('dialog').text)
+        (browser.submit if submit else browser.cancel)()
+
+    for box in both_stores(site, 'suspended'):
+        for name in 'deleted', 'moved', 'hidden', 'f/deep/x':
+            box.put(name, b'1')
+        box.set_versioning('Enabled')
+        for name in 'deleted', 'moved', 'doc', 'f/deep/x':
+            box.s3('PUT', '/' + name, b'22')  # Swift would give the first version an ID.
+        box.s3('DELETE', '/hidden')
+        box.set_versioning('Suspended')
+        box.put('doc', b'333')
+        box.show('object', 'doc')
+        browser.act(browser.until('2 versions', lambda: titles_of(browser)[1:])[0], '@versions.restore')
+        warns('The current content of doc (3 B')
+        check(sizes(box, 'doc') == [2, 2])
+
+        box.show()
+        choose_files(browser, '@objects.upload', site.file('doc', b'4444'), site.file('hidden', b'4444'))
+        browser.press('@objects.replace')
+        browser.sees('The current content of doc (2 B')
+        check(sizes(box, 'hidden') == [1])
+        warns('An older version of hidden (1 B', submit=False)
+        browser.press('@objects.closeUpload')
+        browser.act('deleted', '@objects.delete')
+        is_lost = box.name.endswith('-s3')
+        check(('An older version of deleted (1 B' in browser.find('dialog .names').text) == is_lost)
+        browser.submit()
+        check(sizes(box, 'deleted') == ([2] if is_lost else [2, 1]))
+        browser.act('moved', '@objects.rename')
+        browser.fill(name='hidden')
+        browser.sees('An older version of hidden (1 B')
+        warns('An older version of moved (1 B')
+        check(sizes(box, 'moved') == sizes(box, 'hidden') == [2])
+        for action in '@objects.renameFolder', '@objects.deleteFolder':
+            browser.act('f/', action)
+            if action == '@objects.renameFolder':
+                browser.fill(name='g')
+            warns('An older version of f/deep/x (1 B', submit=False)
+    box.show('object', 'f/deep/x')
+    browser.act(None, '@objects.metadata')
+    warns('An older version of f/deep/x (1 B', submit=False)
+
+
+def undeleted_folders(site):
+    browser = site.browser
+    for box, count in zip(both_stores(site, 'undeleted', X_Versions_Enabled='true'), (510, 1)):
+        inside = sorted(['f/a', 'f/sub/b', 'f/sub/deep/' + awkward('c'), *(f'f/many/{n}' for n in range(count))])
+        box.put_all([*inside, 'f/live', 'fx', 'top'])
+        box.put('f/a', b'newest')
+        job = {'action': 'delete-folder', 'bucket': box.name, 'name': 'f/'}
+        path = '/v1/jobs/' + site.api.call('POST', 'object-store', '/v1/jobs', job)['job']['id']
+        site.until('the deletion', lambda path=path: site.api.get('object-store', path)['job']['state'] == 'done')
+        box.put('f/live', b'again')
+        for name in 'f/sub/b', 'fx', 'top', 'top':  # Two of them get a second marker.
+            check(box.s3('DELETE', '/' + name)[0] == 204)
+        box.put('f/sub/unmarked')
+        box.set_versioning('Suspended')
+        box.send('DELETE', 'f/sub/unmarked')  # Swift lists no marker for this.
+        inside.append('f/sub/unmarked')
+        box.show('versions')
+        browser.act('f/', '@versions.undelete')
+        browser.sees(f'Objects: {len(inside)}.')
+        browser.submit()
+        check(box.names() == sorted([*inside, 'f/live']))
+        check((box.read('f/a'), box.read('f/live')) == (b'newest', b'again'))
+        browser.press('@table.chooseAll')
+        create(browser, '@versions.undelete')
+        check(box.names()[-2:] == ['fx', 'top'])
+
+
+def moves(site):
+    browser, box = site.browser, Container(site, 'moves')
+    box.put_all(['one.txt', 'a/two.txt', 'taken/one.txt'])
+    box.show('object', 'one.txt')
+    browser.act(None, '@objects.rename')
+    browser.fill(name='taken/')
+    browser.send()
+    browser.sees('"taken/one.txt" exists already')
+    browser.fill(name='archive/')
+    browser.submit()
+    browser.find('.crumbs a', 'archive/')
+    check(box.names() == ['a/two.txt', 'archive/one.txt', 'taken/one.txt'])
+    do(browser, None, '@objects.rename', name='/')
+    box.show()
+    do(browser, 'a/', '@objects.renameFolder', name='taken/')
+    do(browser, 'taken/', '@objects.renameFolder', name='new/')
+    check(box.names() == ['new/a/two.txt', 'new/one.txt', 'one.txt'])
+
+
+def network_cut(site):
+    browser, driver, box = site.browser, site.browser.driver, Container(site, 'cut')
+    files = {f'{n:02}': os.urandom(1 << 16) for n in range(30)}  # More than may fail.
+
+    def begin(*paths):
+        box.show()
+        driver.set_network_conditions(latency=0, download_throughput=-1, upload_throughput=5000)
+        choose_files(browser, '@objects.upload', *paths)
+        browser.until('the first bytes', lambda: browser.js('return document.querySelector("progress")?.value'))
+        browser.open('volumes')
+
+    def cut():
+        driver.set_network_conditions(offline=True, latency=0, download_throughput=-1, upload_throughput=-1)
+
+    def retry():
+        browser.until('a notice', lambda: 'The cloud does not answer' in browser.find('.notice.uploading').text)
+        driver.delete_network_conditions()
+        browser.audit('upload-notice')
+        browser.click('Retry', '.notice button')
+
+    try:
+        begin(*(site.file('cut/' + name, data) for name, data in files.items()))
+        cut()
+        retry()
+        browser.sees('Uploaded 30')
+        check(all(box.read(name) == data for name, data in files.items()) and 'Retry' not in browser.text())
+
+        large = os.urandom(1 << 20) * 65
+        begin(site.file('cut/large', large))
+        cut()
+        retry()
+        site.until('the large file', lambda: 'large' in box.names())
+        check(box.read('large') == large and not unfinished(box))
+
+        # A connection that goes silent reports no error.
+        begin(site.file('cut/silent', files['00'] * 16))
+        browser.js('const { now } = Date; let calls = 0; Date.now = () => now() + 200000 * calls++; window.now = now')
+        browser.find('.notice.uploading')
+        browser.js('Date.now = window.now')
+        retry()
+        site.until('the file', lambda: box.read('silent') == files['00'] * 16)
+    finally:
+        driver.execute_cdp_cmd('Network.emulateNetworkConditions',
+                               {'offline': False, 'latency': 0, 'downloadThroughput': -1, 'uploadThroughput': -1})
+        driver.refresh()
+
+
+def link_expiry(site):
+    """A link lasts as long as was chosen, also if the browser's clock is two hours slow."""
+    browser = site.browser
+    browser.js('const { now } = Date; Date.now = () => now() - 7200000')
+    for box, refusal in zip(both_stores(site, 'expiring'), (401, 403)):
+        box.put('file')
+        box.show()
+        before = int(time.time())
+        url = share(browser, 'file', seconds='1 hour')
+        query = dict(urllib.parse.parse_qsl(url.partition('?')[2]))
+        check(query.get('X-Amz-Expires') == '3600'
+              or before - 1 <= int(query['temp_url_expires']) - 3600 <= time.time())
+        check(fetch(site, url)[2] == b'file')
+        browser.act('file', '@objects.share')
+        browser.js('arguments[0].add(new Option("1 second", 1))', browser.find('dialog select'))
+        browser.fill(seconds='1 second')
+        browser.submit()
+        brief = browser.find('dialog .copy code').text
+        browser.dismiss()
+        site.until('the expiry', lambda brief=brief, refusal=refusal: fetch(site, brief)[0] == refusal)
+        check(fetch(site, url)[0] == 200 and (refusal == 401 or b'expired' in fetch(site, brief)[2]))
+    browser.driver.refresh()
+
+
+def key_retry(site):
+    """The network fails at the last step, and the retry asks for less."""
+    browser, box = site.browser, Container(site, 'keyed')
+    box.put('file')
+    box.show('settings')
+    browser.js("""const { fetch } = window
+        window.fetch = (url, options) => {
+            window.cut ??= options?.body?.get?.('Action') === 'CreateAccessKey' || undefined
+            return window.cut ? Promise.reject(new TypeError()) : fetch(url, options)
+        }""")
+    browser.press('@bucketKeys.create')
+    browser.fill(name='twice', writes=True)
+    browser.send()
+    browser.find('dialog .trouble')
+    browser.js('window.cut = false')
+    browser.fill(writes=False)
+    browser.submit()
+    browser.find('dialog .copy.block')
+    _, access, secret = (code.text for code in browser.driver.find_elements(By.CSS_SELECTOR, 'dialog .facts code')[:3])
+    s3 = s3_client.client(site.cloud, access, secret)
+    check(s3.get_object(Bucket='keyed', Key='file')['Body'].read() == b'file')
+    s3_client.fails('AccessDenied', s3.put_object, Bucket='keyed', Key='new')
+    browser.driver.refresh()
+
+
+def find(browser, text):
+    browser.write(browser.find('[data-find]'), text)
+
+
+def subfolders(site):
+    browser, name = site.browser, '2026/tax/' + awkward('Invoice')
+    for box in both_stores(site, 'nested'):
+        box.put_all([name, '2026/invoices/a', '2026/invoices/b', 'invoice', 'other'])
+        box.show()
+        browser.row('other')
+        find(browser, 'INVOICE')
+        browser.until('the matches', lambda: titles_of(browser) == ['2026/invoices/', name, 'invoice'])
+    remove(browser, name, '@objects.delete')
+    check(name not in box.names())
+    browser.open('search')
+    find(browser, 'tax invoice')
+    browser.row_says(name, 'nested')
+    browser.hit(browser.row(name).find_element(By.TAG_NAME, 'a'))
+    browser.find('.crumbs a', 'tax/')
+    browser.sees('ETag')
+
+
+def large_subfolders(site):
+    """The page gets a made-up listing in which the subfolder a/ has no end."""
+    browser, box = site.browser, Container(site, 'endless')
+    box.put_all(['a/1000000', 'z-1000007'])
+    Container(site, 'small').put('far/down/needle')
+    browser.js("""const { fetch } = window
+        window.listed = 0
+        window.fetch = async (url, options) => {
+            if (!url.includes('/endless?format=json') || url.includes('delimiter')) return fetch(url, options)
+            const { marker, limit } = Object.fromEntries(new URL(url, location).searchParams)
+            const first = +marker?.slice(2) + 1 || 0
+            window.listed += limit - 1
+            return Response.json(Array.from({ length: limit }, (_, i) => (
+                { name: 'a/' + (Math.max(first, 1000000) + i), bytes: 1, content_type: '' })))
+        }""")
+    box.show()
+    find(browser, '1000007')
+    browser.sees('its subfolders only up to "a/1009999"')
+    check(titles_of(browser) == ['a/1000007', 'z-1000007'] and browser.js('return listed') == 10000)
+    browser.open('search')
+    find(browser, 'needle')
+    browser.row('far/down/needle')
+    check(browser.find('.coverage').text.endswith('search there: endless'))
+    check(browser.js('return listed') <= 30000)
+    browser.audit('search-partial')
+    browser.driver.refresh()
+
+
+def other_projects(site):
+    browser, demo = site.browser, Api(site.api.port).log_in('demo', demo_password(site.cloud), 'demo')
+    demo.call('POST', 'network', '/networks', {'network': {'name': 'their-network'}})
+    demo.call('POST', 'network', '/routers', {'router': {'name': 'their-router'}})
+    demo.call('POST', 'image', '/images', {'name': 'their-image', 'visibility': 'private'})
+    demo.call('POST', 'image', '/images', {'name': 'their-community', 'visibility': 'community'})
+    demo.call('PUT', 'object-store', f'/v1/AUTH_{demo.project}/their-bucket')
+    volumes = {name: demo.call('POST', 'volume', '/volumes', {'volume': {'name': name, 'size': 1}})['volume']['id']
+               for name in ('their-volume', 'their-binned')}
+    site.until('the volumes', lambda: {v['status'] for v in demo.get('volume', '/volumes/detail')['volumes']}
+               == {'available'})
+    demo.call('POST', 'volume', '/snapshots',
+              {'snapshot': {'name': 'their-snapshot', 'volume_id': volumes['their-volume']}})
+    demo.call('DELETE', 'volume', '/volumes/' + volumes['their-binned'])
+    site.until('the bin', lambda: demo.named('compute', '/recycle-bin/entries', 'their-binned')
+               and not demo.named('volume', '/volumes', 'their-binned'))
+    kinds = 'binned', 'bucket', 'community', 'image', 'network', 'router', 'snapshot', 'volume'
+    browser.open('search')
+    find(browser, 'their-')
+    browser.sees('Nothing matches')
+    site.log_in('admin')
+    for page in 'all-projects', 'search':
+        browser.open(page)
+        find(browser, 'their- demo')
+        browser.until(page, lambda: titles_of(browser) == ['their-' + kind for kind in kinds])
+        browser.row_says('their-binned', 'Volume in the recycle bin')
+        check(not browser.js('return document.querySelector("main .trouble")'), browser.text())
+        browser.audit(page)
+    follow(browser, 'their-binned')
+    browser.find('h1', 'All projects')
+    browser.sees('1 of 1')
+    browser.act('their-binned', '@everywhere.open')
+    browser.find('h1', 'Recycle bin')
+    browser.row_says('their-binned', 'demo')
 
 
 def replication(site):
@@ -721,6 +1012,15 @@ if __name__ == '__main__':
             bucket_policy,
             self_service,
             versions,
+            suspended_versions,
+            undeleted_folders,
+            moves,
+            network_cut,
+            link_expiry,
+            key_retry,
+            subfolders,
+            large_subfolders,
+            other_projects,
             lifecycle,
             replication,
             roles,

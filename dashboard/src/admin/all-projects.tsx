@@ -1,4 +1,4 @@
-// The servers, volumes, buckets and backups of every project: #/all-projects has all of them, and /TAB one kind.
+// The resources of every project: #/all-projects has all of them, /TAB one kind, and /id/ID one resource.
 import { useMemo } from 'preact/hooks'
 import { call, get, list } from '../api/client'
 import type { AnyBackup } from '../api/recovery'
@@ -10,8 +10,8 @@ import { go, link } from '../base/route'
 import { enter, projects, session } from '../base/session'
 import { known, t, type Word } from '../base/words'
 import type { Health } from '../operator/cluster'
+import { addressesOf, listBuckets, type Listed, LISTS, ownerOf, type Thing } from '../pages/findable'
 import { kindWords } from '../pages/recovery'
-import { addressesOf, listBuckets, type Thing } from '../pages/search'
 import { perform, Trouble } from '../ui/notices'
 import { Head, State, Tabs } from '../ui/parts'
 import { Table } from '../ui/table'
@@ -46,7 +46,7 @@ async function servers(signal: AbortSignal): Promise<Resource[]> {
         page: ['servers', s.id],
         status: s.status,
         time: s.created,
-        place: [...addressesOf(s), s['OS-EXT-SRV-ATTR:host']].join(' '),
+        place: [addressesOf(s), s['OS-EXT-SRV-ATTR:host']].join(' '),
     }))
 }
 
@@ -153,16 +153,43 @@ async function buckets(signal: AbortSignal, existing: Names, warn: (error: Error
     }))
 }
 
-const kinds: { tab: string; word: Word; service: Service; load: typeof buckets }[] = [
+interface Kind {
+    tab?: string
+    word: Word
+    service: Service
+    load: typeof buckets
+}
+
+const withoutTab = ({ word, service, path, key, page, everywhere, kindOf }: Listed): Kind => ({
+    word,
+    service,
+    load: async signal =>
+        (await list<Thing>(service, path + everywhere, key, signal)).map(thing => ({
+            id: thing.id,
+            name: thing.name || thing.floating_ip_address,
+            kind: kindOf?.(thing) ?? t(word),
+            owner: ownerOf(thing),
+            page: page(thing),
+            status: thing.status,
+            time: thing.created_at,
+            place: addressesOf(thing),
+        })),
+})
+
+export const resourceLink = (id: string): string => link('all-projects', 'id', id)
+
+export const EVERY_KIND: Kind[] = [
     { tab: 'servers', word: 'servers', service: 'compute', load: servers },
     { tab: 'volumes', word: 'volumes', service: 'volume', load: volumes },
     { tab: 'buckets', word: 'buckets', service: 'object-store', load: buckets },
     { tab: 'backups', word: 'backups', service: 'compute', load: backups },
     { tab: 'volume-backups', word: 'volumeBackups', service: 'volume', load: volumeBackups },
+    ...LISTS.map(withoutTab),
 ]
 
 async function openInProject({ owner, project, page }: Row) {
-    if (owner !== session.value?.project?.id) {
+    // An admin's recycle bin has the entries of all projects.
+    if (owner !== session.value?.project?.id && page[0] !== 'recycle-bin') {
         if (!(await projects()).some(own => own.id === owner)) throw new Error(t('everywhere.noRole', { project }))
         await enter(owner)
     }
@@ -171,16 +198,18 @@ async function openInProject({ owner, project, page }: Row) {
 
 const nameOf = (row: Row): string => row.name || row.id
 
-function Resources({ tab }: { tab: string }) {
+function Resources({ tab, id }: { tab: string; id?: string }) {
     const loadingNames = useMemo(() => projectNames(), [])
     const found = useGathered(
-        kinds.filter(kind => !tab || kind.tab === tab),
+        EVERY_KIND.filter(kind => !tab || id || kind.tab === tab),
         async (kind, signal, warn): Promise<Row[]> => {
             const names = await loadingNames
-            return (await kind.load(signal, names, warn)).map(one => ({
-                ...one,
-                project: names.get(one.owner) ?? one.owner,
-            }))
+            return (await kind.load(signal, names, warn))
+                .filter(one => !id || one.id === id)
+                .map(one => ({
+                    ...one,
+                    project: names.get(one.owner) ?? one.owner,
+                }))
         },
     )
     return (
@@ -216,13 +245,13 @@ function Resources({ tab }: { tab: string }) {
     )
 }
 
-export function AllProjects({ path: [tab = ''] }: { path: string[] }) {
-    const tabs = kinds.map((kind): [string, Word] => [kind.tab, kind.word])
+export function AllProjects({ path: [tab = '', id] }: { path: string[] }) {
+    const tabs = EVERY_KIND.flatMap((kind): [string, Word][] => (kind.tab ? [[kind.tab, kind.word]] : []))
     return (
         <>
             <Head title={t('allProjects')} />
             <Tabs tabs={[['', 'everywhere.everything'], ...tabs]} at={tab} base={link('all-projects')} />
-            <Resources key={tab} tab={tab} />
+            <Resources key={id ?? tab} tab={tab} id={id} />
         </>
     )
 }

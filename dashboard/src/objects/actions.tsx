@@ -1,16 +1,18 @@
 // What can be done to objects, folders and versions.
 import { ask as request, download } from '../base/api'
-import { when } from '../base/format'
+import { number, when } from '../base/format'
 import { go, link, route } from '../base/route'
 import { t, type Word } from '../base/words'
 import { asking, changing, type Form, kindOf, pick, worded } from '../pages/resource'
 import { ask, tell } from '../ui/dialog'
-import { complain } from '../ui/notices'
+import type { Values } from '../ui/form'
+import { complain, notify, perform } from '../ui/notices'
 import { Copy } from '../ui/parts'
 import type { Action } from '../ui/table'
 import { runJob } from './jobs'
 import { type Entry, looksLikeSegment, metadataOf, type ObjectStore, type Query } from './store'
-import { hasSegments, SwiftStore } from './swift'
+import { hasSegments, openContainer, SwiftStore } from './swift'
+import { hidingMarkers, Losses, lossName, lostByDeletion, lostByRename, lostByWrite, undelete } from './versions'
 
 const NAMES_SHOWN = 90
 const LIFETIMES: Record<string, Word> = { 3600: 'oneHour', 86400: 'oneDay', 604800: 'oneWeek' }
@@ -40,12 +42,21 @@ async function save(store: ObjectStore, e: Entry, version?: string) {
 }
 
 // Only the server knows which large files need a segment, and which segments only this file needs.
-async function remove(store: ObjectStore, name: string, version?: string) {
+async function needsJob(store: ObjectStore, name: string, version?: string): Promise<boolean> {
     const bucket = store.container
     const isKept = !version && (store.versioning === 'enabled' || (store instanceof SwiftStore && store.archives))
-    if (looksLikeSegment(bucket, name) || (!isKept && (await hasSegments(bucket, name, version))))
-        return runJob({ action: 'delete-object', bucket, name, version })
-    return store.remove(name, version)
+    return looksLikeSegment(bucket, name) || (!isKept && hasSegments(bucket, name, version))
+}
+
+async function remove(store: ObjectStore, name: string, version?: string) {
+    if (!(await needsJob(store, name, version))) return store.remove(name, version)
+    return runJob({ action: 'delete-object', bucket: store.container, name, version })
+}
+
+// Swift's own DELETE leaves all older versions.
+async function lostByRemoval(store: ObjectStore, e: Entry): Promise<string[]> {
+    const lost = await lostByDeletion(store, e)
+    return lost.length && (store.api === 's3' || (await needsJob(store, e.name))) ? lost.map(lossName) : []
 }
 
 // The page of an object that has moved or gone follows it.
@@ -56,30 +67,80 @@ function leave(store: ObjectStore, name: string, to?: string) {
     else location.hash = folderLink(container, folderOf(name))
 }
 
-const renameObject = (store: ObjectStore, e: Entry): Form => ({
-    fields: [{ name: 'name', word: 'name', required: true, initial: e.name, hint: 'renameObjectHint' }],
+// Only suspended versioning loses anything, and a preview would hold up each form for nothing.
+const warning = (store: ObjectStore, lost: (values: Values) => Promise<Entry[]>): Pick<Form, 'preview'> =>
+    store.versioning === 'suspended' ? { preview: async values => <Losses lost={await lost(values)} /> } : {}
+
+// A slash alone is the top of the bucket.
+const movedInto = (folder: string, { name }: Entry): string =>
+    (folder === '/' ? '' : folder) + name.slice(folderOf(name).length)
+
+// As with mv, a final slash names the folder to move into. A folder moves only into one that exists.
+async function newName(store: ObjectStore, e: Entry, typed: string): Promise<string> {
+    if (typed === e.name) return typed
+    if (!typed.endsWith('/')) return e.folder ? typed + '/' : typed
+    const isFolder = !e.folder || typed === '/' || (await store.list({ prefix: typed, limit: 1 })).entries.length > 0
+    return isFolder ? movedInto(typed, e) : typed
+}
+
+const rename = (store: ObjectStore, e: Entry): Form => ({
+    fields: [
+        {
+            name: 'name',
+            word: 'name',
+            required: true,
+            initial: e.folder ? e.name.slice(0, -1) : e.name,
+            hint: e.folder ? 'renameFolderHint' : 'renameObjectHint',
+        },
+    ],
+    ...warning(store, async ({ name }) => lostByRename(store, e, await newName(store, e, name))),
     submit: async ({ name }, progress, signal) => {
-        if (name === e.name) return
-        await runJob({ action: 'rename-object', bucket: store.container, name: e.name, to: name }, progress, signal)
-        leave(store, e.name, name)
+        const to = await newName(store, e, name)
+        if (to === e.name) return
+        if (e.folder && to.startsWith(e.name)) throw new Error(t('folderIntoItself'))
+        const action = e.folder ? 'rename-folder' : 'rename-object'
+        await runJob({ action, bucket: store.container, name: e.name, to }, progress, signal)
+        if (!e.folder) leave(store, e.name, to)
     },
 })
 
-const renameFolder = (store: ObjectStore, folder: Entry): Form => ({
-    fields: [
-        { name: 'name', word: 'name', required: true, initial: folder.name.slice(0, -1), hint: 'renameFolderHint' },
-    ],
-    submit: async ({ name }, progress, signal) => {
-        const prefix: string = name.endsWith('/') ? name : name + '/'
-        if (prefix === folder.name) return
-        if (prefix.startsWith(folder.name)) throw new Error(t('folderIntoItself'))
-        await runJob(
-            { action: 'rename-folder', bucket: store.container, name: folder.name, to: prefix },
-            progress,
-            signal,
+// The bucket is read again, since its versioning decides what is lost.
+const restore = (store: ObjectStore, e: Entry): Form => ({
+    danger: store.versioning === 'suspended',
+    preview: async () => {
+        const lost = await lostByWrite(await openContainer(store.container), e.name)
+        const others = lost.filter(one => one.version !== e.version)
+        return (
+            <>
+                <p>{t(others.length ? 'restoreSuspendedText' : 'restoreVersionText')}</p>
+                <Losses lost={others} />
+            </>
         )
     },
+    submit: () => store.restore(e.name, e.version!),
 })
+
+// A folder asks first, since it also brings back what was deleted from it long ago.
+function askUndelete(store: ObjectStore, chosen: Entry[]) {
+    const bringBack = async (progress?: (share: number) => void, signal?: AbortSignal) => {
+        const objects = await hidingMarkers(store, chosen)
+        if (!objects.length) throw new Error(t('undeleteNothing'))
+        await undelete(store, objects, progress, signal)
+        notify(t('undeleted', { count: number(objects.length) }))
+    }
+    if (chosen.every(isFile)) return void perform(() => bringBack())
+    ask({
+        title: t('undelete'),
+        button: 'undelete',
+        affects: chosen.map(fullName),
+        preview: async () => {
+            const { length } = await hidingMarkers(store, chosen)
+            if (!length) throw new Error(t('undeleteNothing'))
+            return <p>{t('undeleteText', { count: number(length) })}</p>
+        },
+        submit: (_, progress, signal) => bringBack(progress, signal),
+    })
+}
 
 const share = (store: ObjectStore, e: Entry): Form => ({
     button: 'create',
@@ -89,8 +150,10 @@ const share = (store: ObjectStore, e: Entry): Form => ({
         { name: 'inline', word: 'shareInline', kind: 'check' },
     ],
     submit: async v => {
-        const url = await store.share(e.name, { seconds: Number(v.seconds), inline: v.inline })
-        const until = when(new Date(Date.now() + v.seconds * 1000).toISOString())
+        // A link ends by the server's clock, and a revocation goes by it too.
+        const from = new Date((await store.head(e.name)).get('Date') ?? Date.now())
+        const url = await store.share(e.name, { from, seconds: Number(v.seconds), inline: v.inline })
+        const until = when(new Date(from.getTime() + v.seconds * 1000).toISOString())
         // After the form has closed, so that the focus returns to the page in the end.
         setTimeout(() =>
             tell(
@@ -124,6 +187,8 @@ async function editMetadata(store: ObjectStore, e: Entry) {
                 hint: 'objectMetadataHint',
             },
         ],
+        // S3 changes metadata by a copy.
+        ...(store.api === 's3' && warning(store, () => lostByDeletion(store, e))),
         submit: v => store.setMetadata(e.name, { type: v.type, pairs: Object.entries(v.pairs) }),
     })
 }
@@ -138,11 +203,11 @@ export const objectActions = (store: ObjectStore): Action<Entry>[] => [
     },
     ...changing<Entry>([
         { ...asking<Entry>('@objects.share', 'shareLink', e => share(store, e), isFile, fullName), button: 'link' },
-        asking<Entry>('@objects.rename', 'rename', e => renameObject(store, e), isFile, fullName),
+        asking<Entry>('@objects.rename', 'rename', e => rename(store, e), isFile, fullName),
         asking<Entry>(
             '@objects.renameFolder',
             'rename',
-            e => renameFolder(store, e),
+            e => rename(store, e),
             e => !!e.folder,
             fullName,
         ),
@@ -158,6 +223,7 @@ export const objectActions = (store: ObjectStore): Action<Entry>[] => [
             when: isFile,
             sure: true,
             keeps: store.versioning === 'enabled' ? 'versionsStay' : undefined,
+            removes: e => lostByRemoval(store, e),
             run: e => remove(store, e.name).then(() => leave(store, e.name)),
         },
         asking<Entry>(
@@ -168,6 +234,7 @@ export const objectActions = (store: ObjectStore): Action<Entry>[] => [
                 danger: true,
                 text: t(store.versioning === 'enabled' ? 'versionsStay' : 'sure'),
                 removes: () => firstNames(store, { prefix: folder.name }),
+                ...warning(store, () => lostByDeletion(store, folder)),
                 submit: (_values, progress, signal) =>
                     runJob({ action: 'delete-folder', bucket: store.container, name: folder.name }, progress, signal),
             }),
@@ -185,18 +252,15 @@ export const versionActions = (store: ObjectStore): Action<Entry>[] => [
         asking<Entry>(
             '@versions.restore',
             'restoreIt',
-            e => ({
-                text: t(store.versioning === 'enabled' ? 'restoreVersionText' : 'restoreSuspendedText'),
-                submit: () => store.restore(e.name, e.version!),
-            }),
+            e => restore(store, e),
             e => hasData(e) && !e.latest,
             versionName,
         ),
         {
             id: '@versions.undelete',
             word: 'undelete',
-            when: e => !!e.deleted && !!e.latest,
-            run: e => store.remove(e.name, e.version),
+            when: e => !!e.folder || (!!e.deleted && !!e.latest),
+            together: chosen => askUndelete(store, chosen),
         },
         {
             id: '@versions.delete',

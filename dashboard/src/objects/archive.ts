@@ -16,11 +16,13 @@ const sizeOf = (objects: Entry[]): number => objects.reduce((sum, e) => sum + (e
 const isMarker = (e: Entry): boolean => e.name.endsWith('/') && !e.bytes
 
 async function objectsIn(store: ObjectStore, chosen: Entry[]): Promise<Entry[]> {
-    const objects: Entry[] = []
+    // A search can show both a folder and an object in it.
+    const found = new Map<string, Entry>()
     const add = async (entry: Entry) => {
-        if (objects.push(entry) > OBJECTS_MAX) throw tooLarge()
+        if (found.set(entry.name, entry).size > OBJECTS_MAX) throw tooLarge()
     }
     for (const entry of chosen) await (entry.folder ? walk(store, { prefix: entry.name }, add) : add(entry))
+    const objects = [...found.values()]
     if (sizeOf(objects) > BYTES_MAX) throw tooLarge()
     return objects
 }

@@ -1,8 +1,9 @@
 // S3 keys that reach one bucket. Each is an IAM user whose path names the bucket, with a built-in policy.
 import { when } from '../base/format'
 import { useLive } from '../base/live'
+import { undoable } from '../base/steps'
 import { t } from '../base/words'
-import { Create } from '../pages/resource'
+import { Create, type Form } from '../pages/resource'
 import { tell } from '../ui/dialog'
 import { List } from '../ui/list'
 import { Trouble } from '../ui/notices'
@@ -10,6 +11,7 @@ import type { Action } from '../ui/table'
 import { first, iam, iamList } from './iam'
 import { KeySettings } from './key-settings'
 import { textOf } from './s3'
+import { allow } from './store'
 
 interface BucketKey {
     user: string
@@ -60,20 +62,37 @@ async function removeKey(UserName: string): Promise<void> {
     await iam('DeleteUser', { UserName })
 }
 
-async function createKey(bucket: string, UserName: string, writes: boolean): Promise<void> {
-    await iam('CreateUser', {
-        UserName,
-        Path: pathOf(bucket) + (writes ? 'write/' : 'read/'),
-        'Tags.member.1.Key': 'bucket',
-        'Tags.member.1.Value': bucket,
-    })
-    const PolicyArn = `arn:aws:iam::aws:policy/Bucket${writes ? 'ReadWrite' : 'ReadOnly'}Access`
-    const key = await iam('AttachUserPolicy', { UserName, PolicyArn })
-        .then(() => iam('CreateAccessKey', { UserName }))
-        .catch(async (error: unknown) => {
-            await removeKey(UserName)
-            throw error
-        })
+// A failed attempt takes its user back. If that fails too, as in a network cut, the next attempt does it.
+function keyForm(bucket: string): Form {
+    let unfinished: string | undefined
+    const takeBack = async () => {
+        if (unfinished) await removeKey(unfinished).catch(allow(404))
+        unfinished = undefined
+    }
+    return {
+        fields: [
+            { name: 'name', word: 'name', required: true, pattern: '[\\w+=,.@\\-]{1,64}', hint: 'bucketKeyNameHint' },
+            { name: 'writes', word: 'bucketKeyMayWrite', kind: 'check' },
+        ],
+        submit: async ({ name: UserName, writes }) => {
+            await takeBack()
+            await iam('CreateUser', {
+                UserName,
+                Path: pathOf(bucket) + (writes ? 'write/' : 'read/'),
+                'Tags.member.1.Key': 'bucket',
+                'Tags.member.1.Value': bucket,
+            })
+            unfinished = UserName
+            const PolicyArn = `arn:aws:iam::aws:policy/Bucket${writes ? 'ReadWrite' : 'ReadOnly'}Access`
+            await undoable(async () => {
+                await iam('AttachUserPolicy', { UserName, PolicyArn })
+                showKey(bucket, await iam('CreateAccessKey', { UserName }))
+            }, takeBack)
+        },
+    }
+}
+
+function showKey(bucket: string, key: Element) {
     tell(
         t('account.s3Key'),
         <>
@@ -106,18 +125,7 @@ export function BucketKeys({ container }: { container: string }) {
                     { word: 'created', value: key => when(key.created), minor: true },
                 ]}
             >
-                <Create
-                    minor
-                    action="@bucketKeys.create"
-                    word="createBucketKey"
-                    form={() => ({
-                        fields: [
-                            { name: 'name', word: 'name', required: true, pattern: '[\\w+=,.@\\-]{1,64}' },
-                            { name: 'writes', word: 'bucketKeyMayWrite', kind: 'check' },
-                        ],
-                        submit: ({ name, writes }) => createKey(container, name, !!writes),
-                    })}
-                />
+                <Create minor action="@bucketKeys.create" word="createBucketKey" form={() => keyForm(container)} />
             </List>
         </>
     )

@@ -4,8 +4,9 @@ import { useMemo, useState } from 'preact/hooks'
 import { number, when } from '../base/format'
 import { lastChange } from '../base/live'
 import { type Order, type Paged, usePaged } from '../base/paged'
-import { t } from '../base/words'
+import { t, type Word } from '../base/words'
 import { Button } from '../ui/parts'
+import { folderOf } from './actions'
 import { newScan, type Scan, SCAN_PAGE, scanNextPage, type Search, type SortKey } from './scan'
 import type { Cursor, Entry, ObjectStore } from './store'
 
@@ -17,13 +18,18 @@ const COLUMNS: SortKey[] = ['name', 'bytes', 'modified']
 
 const folded = (text: string): string => text.normalize().toLowerCase()
 
+function coverageWord({ complete, isBelow }: Scan): Word {
+    if (complete) return 'scan.complete'
+    return isBelow ? 'scan.partialBelow' : 'scan.partial'
+}
+
 function Coverage({ scan, wanted, readMore }: { scan: Scan; wanted: number; readMore: () => void }) {
     if (scan.complete && scan.read <= SCAN_PAGE) return null
-    const facts = { count: number(scan.read), time: when(scan.begun), name: scan.after?.name ?? '' }
+    const facts = { count: number(scan.names), time: when(scan.begun), name: scan.after?.name ?? '' }
     const reading = scan.read < wanted
     return (
         <p class={scan.complete ? 'coverage note' : 'coverage caution'} role="status">
-            {t(scan.complete ? 'scan.complete' : 'scan.partial', facts)}{' '}
+            {t(coverageWord(scan), facts)}{' '}
             {scan.matched > scan.rows.length &&
                 t('scan.cut', { shown: number(scan.rows.length), all: number(scan.matched) })}{' '}
             {!scan.complete && (
@@ -55,8 +61,10 @@ export function useListing(
         part = folded(find.slice(start.length))
     // An empty object named like its folder only marks the folder.
     const isMarker = (e: Entry) => !versions && e.name === folder && !e.bytes
-    const matches = (e: Entry) => !isMarker(e) && folded(e.name.slice(prefix.length)).includes(part)
-    const search: Search = { prefix, versions, matches, sortKey: COLUMNS[order[0]], ascending: order[1] }
+    // Not the whole path, or all that is in a matching folder would match.
+    const ownName = ({ name }: Entry) => name.slice(Math.max(prefix.length, folderOf(name).length))
+    const matches = (e: Entry) => !isMarker(e) && folded(ownName(e)).includes(part)
+    const search: Search = { prefix, versions, deep: !!part, matches, sortKey: COLUMNS[order[0]], ascending: order[1] }
     const key = JSON.stringify([place, start, part, order])
     const progress = useMemo(() => ({ scan: newScan(), wanted: SCAN_FIRST, change: lastChange() }), [key])
 

@@ -19,6 +19,7 @@ import {
 } from './store'
 
 const PARTS_MAX = 10000
+const ABORT_WAIT_MS = 10000
 const SWIFT_PATHS = ['v1', 'auth', 'info', 'healthcheck']
 // A copy takes these from the request, not from its source.
 const PLACEMENT = [
@@ -27,6 +28,11 @@ const PLACEMENT = [
     'x-amz-server-side-encryption-aws-kms-key-id',
     'x-amz-website-redirect-location',
 ]
+
+// The aborts that did not reach the cloud. Until they do, their parts count towards the quota.
+const owedAborts = new Set<() => Promise<unknown>>()
+const sendOwedAborts = () => Promise.all([...owedAborts].map(abort => abort()))
+addEventListener('online', sendOwedAborts)
 
 export interface Upload {
     name: string
@@ -145,6 +151,7 @@ export class S3Store implements ObjectStore {
     async put(name: string, data: Blob, progress: (sent: number) => void, signal?: AbortSignal): Promise<void> {
         const type = { 'Content-Type': data.type || 'application/octet-stream' },
             path = this.path(name)
+        await sendOwedAborts()
         const size = Math.max(PART_MIN, Math.ceil(data.size / PARTS_MAX))
         if (data.size <= size)
             return send('object-store', 'PUT', path, data, { ...this.owner, ...type }, progress, signal)
@@ -161,7 +168,12 @@ export class S3Store implements ObjectStore {
             headers: { ...headersFor('object-store'), ...this.owner },
             keepalive: true,
         }
-        const abort = () => fetch(url('object-store', upload), aborting).catch(() => {})
+        const abort = async () => {
+            const limited = { ...aborting, signal: AbortSignal.timeout(ABORT_WAIT_MS) }
+            const answer = await fetch(url('object-store', upload), limited).catch(() => undefined)
+            if (answer && answer.status < 500) owedAborts.delete(abort)
+            else owedAborts.add(abort)
+        }
         addEventListener('pagehide', abort)
         try {
             for (let from = 0; from < data.size; from += size) {
@@ -232,10 +244,8 @@ export class S3Store implements ObjectStore {
         }))
     }
 
-    // A revocation goes by the link's date, so that must be the server's.
-    async share(name: string, sharing: Sharing): Promise<string> {
-        const date = (await this.head(name)).get('Date')
-        return presign(this.path(name), sharing, date ? new Date(date) : new Date())
+    share(name: string, sharing: Sharing): Promise<string> {
+        return presign(this.path(name), sharing)
     }
 
     // The first page.

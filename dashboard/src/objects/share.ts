@@ -22,8 +22,8 @@ export async function objectEndpoint(): Promise<URL> {
 const strict = (encoded: string): string =>
     encoded.replace(/[!'()*]/g, c => '%' + c.charCodeAt(0).toString(16).toUpperCase())
 
-export async function temporaryUrl(path: string, key: string, { seconds, inline }: Sharing): Promise<string> {
-    const expires = Math.floor(Date.now() / 1000) + seconds
+export async function temporaryUrl(path: string, key: string, { from, seconds, inline }: Sharing): Promise<string> {
+    const expires = Math.floor(from.getTime() / 1000) + seconds
     const signature = bytesToHex(hmac(sha256, headerBytes(key), `GET\n${expires}\n${decodeURIComponent(path)}`))
     return `${(await objectEndpoint()).origin}${strict(path)}?temp_url_sig=${signature}&temp_url_expires=${expires}${inline ? '&inline' : ''}`
 }
@@ -41,9 +41,9 @@ async function accessKey(): Promise<Ec2Credential> {
     )
 }
 
-export async function presign(objectPath: string, { seconds, inline }: Sharing, now: Date): Promise<string> {
+export async function presign(objectPath: string, { from, seconds, inline }: Sharing): Promise<string> {
     const [{ host, origin }, { access, secret }] = await Promise.all([objectEndpoint(), accessKey()])
-    const time = now.toISOString().replace(/[-:]|\.\d+/g, ''),
+    const time = from.toISOString().replace(/[-:]|\.\d+/g, ''),
         scope = [time.slice(0, 8), ...SCOPE],
         path = strict(objectPath)
     const query = Object.entries({

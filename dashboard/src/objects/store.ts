@@ -31,6 +31,7 @@ export interface Metadata {
     pairs: [string, string][]
 }
 export interface Sharing {
+    from: Date
     seconds: number
     inline: boolean
 }
@@ -51,6 +52,7 @@ export interface ObjectStore {
 }
 
 const WALK_PAGE = 1000,
+    EXACT_PAGE = 50,
     AT_ONCE = 6
 export const MIB = 1024 * 1024
 // A longer file goes up by S3 multipart.
@@ -122,17 +124,18 @@ export async function inParallel<T>(
     signal?.throwIfAborted()
 }
 
-// Does 'work' for every object below a prefix, a page at a time.
+// Does 'work' for every object below a prefix, a page at a time; with 'exact', only for the one of that very name.
 export async function walk(
     store: ObjectStore,
-    query: Omit<Query, 'limit'>,
+    { exact, ...query }: Omit<Query, 'limit'> & { exact?: boolean },
     work: (entry: Entry) => Promise<unknown>,
     signal?: AbortSignal,
 ): Promise<void> {
+    const isWanted = ({ name }: Cursor) => !exact || name === query.prefix
     let after: Cursor | undefined
     do {
-        const page = await store.list({ ...query, after, limit: WALK_PAGE }, signal)
-        await inParallel(page.entries, work, signal)
+        const page = await store.list({ ...query, after, limit: exact ? EXACT_PAGE : WALK_PAGE }, signal)
+        await inParallel(page.entries.filter(isWanted), work, signal)
         after = page.next
-    } while (after)
+    } while (after && isWanted(after))
 }

@@ -1,16 +1,21 @@
 // Uploads of files and folders. They go on while other pages are in view, and replace an object only when told to.
+import { render } from 'preact'
+import { useLayoutEffect } from 'preact/hooks'
 import { bytes, number } from '../base/format'
 import { changed } from '../base/live'
 import { session } from '../base/session'
 import { Store, useStore } from '../base/store'
 import { t } from '../base/words'
 import { ask } from '../ui/dialog'
-import { notify, Trouble } from '../ui/notices'
+import { notify, perform, Trouble } from '../ui/notices'
 import { Button } from '../ui/parts'
-import { allow, inParallel, type ObjectStore } from './store'
+import { allow, type Entry, inParallel, type ObjectStore } from './store'
+import { openContainer } from './swift'
+import { Losses, lostByWrite } from './versions'
 
 const FAILURES_MAX = 20 // After so many, the cause is not in the files.
 const REDRAW_MS = 200
+const STALL_MS = 120000 // A browser waits far longer on a connection that has gone silent.
 
 export interface Item {
     name: string
@@ -18,8 +23,11 @@ export interface Item {
 }
 interface Batch {
     store: ObjectStore
+    user: string
     project: string
     items: Item[]
+    replace: boolean
+    left: Set<Item> // Neither uploaded nor found to exist.
     done: number
     sent: number
     existing: Item[]
@@ -29,15 +37,24 @@ interface Batch {
 }
 
 const batches = new Store<Batch[]>([])
+const cardsInView = new Store(false)
+const corner = Object.assign(document.createElement('div'), { className: 'upload-notices' })
+let lastProgress = 0 // Of any batch, since they wait for each other's connections.
+
 const redraw = () => batches.set([...batches.value])
 const forget = (batch: Batch) => batches.set(batches.value.filter(b => b !== batch))
 const sizeOf = (items: Item[]): number => items.reduce((sum, item) => sum + item.data.size, 0)
+const isOwn = (batch: Batch): boolean => batch.user === session.value?.user.id
+const isHere = (batch: Batch): boolean => isOwn(batch) && batch.project === session.value?.project?.id
 
 addEventListener('beforeunload', event => {
     if (batches.value.some(b => b.running)) event.preventDefault()
 })
 
-async function uploadOne(batch: Batch, item: Item, replace: boolean) {
+const wouldReplace = async (store: ObjectStore, name: string, signal: AbortSignal): Promise<boolean> =>
+    !!(await store.head(name, signal).catch(allow(404))) || (await lostByWrite(store, name)).length > 0
+
+async function uploadOne(batch: Batch, item: Item) {
     const {
         store,
         stop: { signal },
@@ -46,12 +63,14 @@ async function uploadOne(batch: Batch, item: Item, replace: boolean) {
     const progress = (sent: number) => {
         batch.sent += sent - counted
         counted = sent
+        lastProgress = Date.now()
     }
     try {
         // Requests carry the session's token, which is for one project.
-        if (session.value?.project?.id !== batch.project) throw new Error(t('uploadProjectLeft'))
-        if (!replace && (await store.head(item.name, signal).catch(allow(404)))) batch.existing.push(item)
+        if (!isHere(batch)) throw new Error(t('uploadProjectLeft'))
+        if (!batch.replace && (await wouldReplace(store, item.name, signal))) batch.existing.push(item)
         else await store.put(item.name, item.data, progress, signal).then(() => batch.done++)
+        batch.left.delete(item)
     } catch (error) {
         if (!signal.aborted) batch.failed.push(new Error(`${item.name}: ${(error as Error).message}`))
         if (batch.failed.length >= FAILURES_MAX) batch.stop.abort()
@@ -59,22 +78,25 @@ async function uploadOne(batch: Batch, item: Item, replace: boolean) {
     progress(item.data.size)
 }
 
-export async function upload(store: ObjectStore, items: Item[], replace = false): Promise<void> {
-    if (!items.length) return
-    const batch: Batch = {
-        store,
-        project: session.value!.project!.id,
-        items,
-        done: 0,
-        sent: 0,
-        existing: [],
-        failed: [],
-        stop: new AbortController(),
-        running: true,
+function watch(batch: Batch) {
+    if (Date.now() - lastProgress > STALL_MS && !batch.stop.signal.aborted) {
+        batch.failed.push(new Error(t('unreachable')))
+        batch.stop.abort()
     }
-    const timer = setInterval(redraw, REDRAW_MS)
-    batches.set([...batches.value, batch])
-    await inParallel(items, item => uploadOne(batch, item, replace), batch.stop.signal).catch(() => {
+    redraw()
+}
+
+// Sends what is left of a batch.
+async function run(batch: Batch): Promise<void> {
+    const { items } = batch,
+        waiting = [...batch.left]
+    if (batch.running) return
+    Object.assign(batch, { running: true, failed: [], stop: new AbortController() })
+    batch.sent = sizeOf(items) - sizeOf(waiting)
+    lastProgress = Date.now()
+    const timer = setInterval(() => watch(batch), REDRAW_MS)
+    redraw()
+    await inParallel(waiting, item => uploadOne(batch, item), batch.stop.signal).catch(() => {
         /* Cancelled; the batch has all failures. */
     })
     clearInterval(timer)
@@ -83,9 +105,30 @@ export async function upload(store: ObjectStore, items: Item[], replace = false)
         notify(
             t('uploaded', { name: items.length === 1 ? items[0].name : t('things', { count: number(items.length) }) }),
         )
-    if (batch.existing.length || batch.failed.length) redraw()
+    if (batch.left.size === 0) batch.failed = []
+    if (batch.existing.length || batch.failed.length) announce()
     else forget(batch)
     changed()
+}
+
+export async function upload(store: ObjectStore, items: Item[], replace = false): Promise<void> {
+    if (!items.length) return
+    const batch: Batch = {
+        store,
+        user: session.value!.user.id,
+        project: session.value!.project!.id,
+        items,
+        replace,
+        left: new Set(items),
+        done: 0,
+        sent: 0,
+        existing: [],
+        failed: [],
+        stop: new AbortController(),
+        running: false,
+    }
+    batches.set([...batches.value, batch])
+    await run(batch)
 }
 
 export const itemsOf = (prefix: string, files: FileList | null): Item[] =>
@@ -119,7 +162,38 @@ export async function droppedItems(prefix: string, dropped: DataTransfer): Promi
         : itemsOf(prefix, dropped.files)
 }
 
-function Progress({ batch }: { batch: Batch }) {
+async function askReplace(batch: Batch) {
+    if (!isHere(batch)) throw new Error(t('uploadProjectLeft'))
+    // The versioning may have changed since the upload began.
+    const store = await openContainer(batch.store.container),
+        { existing } = batch
+    const names = existing.map(item => item.name)
+    const losses = async () => {
+        const lost: Entry[] = []
+        await inParallel(names, async name => lost.push(...(await lostByWrite(store, name))))
+        return lost.length ? <Losses lost={lost} /> : <p>{t('versionsStay')}</p>
+    }
+    const consequences = {
+        off: { removes: names, text: t('sure') },
+        enabled: { affects: names, text: t('versionsStay') },
+        suspended: { affects: names, preview: losses },
+    }
+    ask({
+        title: t('replaceObjects'),
+        button: 'replaceObjects',
+        danger: true,
+        ...consequences[store.versioning],
+        submit: async () => {
+            // What has failed stays, for a retry.
+            const replaced = new Set(existing)
+            Object.assign(batch, { existing: [], items: batch.items.filter(item => !replaced.has(item)) })
+            if (!batch.failed.length) forget(batch)
+            upload(store, existing, true)
+        },
+    })
+}
+
+function Progress({ batch, isNotice }: { batch: Batch; isNotice?: boolean }) {
     const { store, items, existing, failed, running } = batch,
         total = sizeOf(items)
     const count = t('uploadCount', {
@@ -128,30 +202,23 @@ function Progress({ batch }: { batch: Batch }) {
         size: bytes(total),
         container: store.container,
     })
-    const names = existing.map(item => item.name)
-    const replace = () =>
-        ask({
-            title: t('replaceObjects'),
-            button: 'replaceObjects',
-            danger: true,
-            ...(store.versioning === 'enabled'
-                ? { affects: names, text: t('versionsStay') }
-                : { removes: names, text: t('sure') }),
-            submit: async () => {
-                forget(batch)
-                upload(store, existing, true)
-            },
-        })
     return (
-        <div class="card uploading">
+        <div class={isNotice ? 'notice bad uploading' : 'card uploading'}>
             <div class="bar">
                 <span>
                     {count}{' '}
                     {!running && existing.length > 0 && <b>{t('alreadyThere', { count: number(existing.length) })}</b>}
                 </span>
                 {running && <Button action="@objects.cancelUpload" word="cancel" onClick={() => batch.stop.abort()} />}
+                {!running && failed.length > 0 && (
+                    <Button action="@objects.retryUpload" word="retryUpload" onClick={() => void run(batch)} />
+                )}
                 {!running && existing.length > 0 && (
-                    <Button action="@objects.replace" word="replaceObjects" onClick={replace} />
+                    <Button
+                        action="@objects.replace"
+                        word="replaceObjects"
+                        onClick={() => perform(() => askReplace(batch))}
+                    />
                 )}
                 {!running && <Button action="@objects.closeUpload" word="close" onClick={() => forget(batch)} />}
             </div>
@@ -165,13 +232,39 @@ function Progress({ batch }: { batch: Batch }) {
 }
 
 export function Uploads() {
+    useLayoutEffect(() => {
+        cardsInView.set(true)
+        return () => cardsInView.set(false)
+    }, [])
     return (
         <>
             {useStore(batches)
-                .filter(b => b.project === session.value?.project?.id)
+                .filter(isHere)
                 .map((batch, i) => (
                     <Progress key={i} batch={batch} />
                 ))}
         </>
     )
+}
+
+// The uploads that wait for an answer, where no page shows them.
+function UploadNotices() {
+    useStore(session)
+    const hasCards = useStore(cardsInView)
+    return (
+        <>
+            {useStore(batches)
+                .filter(batch => !batch.running && isOwn(batch) && !(hasCards && isHere(batch)))
+                .map((batch, i) => (
+                    <Progress key={i} batch={batch} isNotice />
+                ))}
+        </>
+    )
+}
+
+// These notices have buttons and follow their batch, so they are drawn from here, among the frame's.
+function announce() {
+    document.querySelector('.notices')?.prepend(corner)
+    render(<UploadNotices />, corner)
+    redraw()
 }

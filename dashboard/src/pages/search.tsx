@@ -1,118 +1,163 @@
-// One list of all that the project has, to find something by its name, ID or address.
-import { useEffect } from 'preact/hooks'
+// One list of all that the project has, to find something by its name, ID or address. An admin's has every project.
+import { useEffect, useMemo } from 'preact/hooks'
+import { EVERY_KIND, resourceLink } from '../admin/all-projects'
+import { projectNames } from '../admin/identity'
 import { get, list } from '../api/client'
-import { LIST_MAX, type Service } from '../base/api'
+import type { Service } from '../base/api'
+import { number } from '../base/format'
 import { useGathered } from '../base/gathered'
 import { link } from '../base/route'
 import { isAdmin, session } from '../base/session'
 import { t, type Word } from '../base/words'
-import { accountPath, swift } from '../objects/swift'
+import { folderLink, objectLink } from '../objects/actions'
+import { sampleBuckets } from '../objects/scan'
 import { Trouble } from '../ui/notices'
 import { Head } from '../ui/parts'
-import { Table } from '../ui/table'
+import { type Column, Table } from '../ui/table'
+import {
+    addressesOf,
+    ALL_TENANTS,
+    listBuckets,
+    listed,
+    type Listed,
+    listPage,
+    LISTS,
+    ownerOf,
+    ownPage,
+    type Thing,
+} from './findable'
 
-const BUCKETS_PAGE = 1000
+const BUCKETS_NAMED_MAX = 20
 
-export interface Thing {
-    id: string
-    name?: string | null
-    addresses?: Record<string, { addr: string }[]>
-    bytes?: number
-    cidr?: string
-    network_id?: string
-    floating_ip_address?: string
-    vip_address?: string
+interface Row {
+    key: string
+    name: string
+    kind: string
+    href: string
+    addresses?: string | null
+    project?: string // If it is another one.
+    bucket?: string // Of an object or folder.
+    isPartial?: boolean // A bucket with objects that are not among the rows.
 }
 
 interface Kind {
     word: Word
     service: Service
-    load: (signal: AbortSignal) => Promise<Thing[]>
-    href: (thing: Thing) => string
+    load: (signal: AbortSignal, warn: (error: Error) => void) => Promise<Row[]>
 }
 
-type Row = { key: string; name: string; kind: string; addresses: string; href: string }
+const isForeign = (owner: string): boolean => !!owner && owner !== session.value?.project?.id
 
-export async function listBuckets(signal: AbortSignal, account = accountPath()): Promise<Thing[]> {
-    const found: Thing[] = []
-    for (;;) {
-        const query = new URLSearchParams({ format: 'json', limit: `${BUCKETS_PAGE}`, marker: found.at(-1)?.id ?? '' })
-        const answer = await swift('GET', `${account}?${query}`, { signal })
-        const page = (await answer.json()) as { name: string; bytes: number }[]
-        found.push(...page.map(({ name, bytes }) => ({ id: name, name, bytes })))
-        if (page.length < BUCKETS_PAGE || found.length >= LIST_MAX) return found
+function kindOf({ word, service, path, key, page, everywhere, kindOf: named }: Listed): Kind {
+    const own = session.value!.project!.id
+    const query = everywhere || service === 'identity' ? '' : '?project_id=' + own
+    // An admin's list of images has those of other projects too.
+    const belongs = (thing: Thing) => !isAdmin() || !isForeign(ownerOf(thing))
+    const rowOf = (thing: Thing): Row => {
+        const kind = named?.(thing) ?? t(word)
+        return {
+            key: `${thing.id} ${kind}`,
+            name: thing.name || thing.floating_ip_address || thing.id,
+            kind,
+            addresses: addressesOf(thing),
+            href: link(...page(thing)),
+        }
     }
-}
-
-async function keyPairs(signal: AbortSignal): Promise<Thing[]> {
-    const { keypairs } = await get<{ keypairs: { keypair: { name: string } }[] }>('compute', '/os-keypairs', signal)
-    return keypairs.map(({ keypair: { name } }) => ({ id: name, name }))
-}
-
-const ownPage = (page: string) => (thing: Thing) => link(page, thing.id)
-const listPage = (page: string) => () => link(page)
-
-function kinds(): Kind[] {
-    const own = '?project_id=' + session.value!.project!.id
-    const kind = (word: Word, service: Service, path: string, key: string, href: Kind['href']): Kind => ({
+    return {
         word,
         service,
-        href,
-        load: signal => list<Thing>(service, path, key, signal),
-    })
+        load: async signal => (await list<Thing>(service, path + query, key, signal)).filter(belongs).map(rowOf),
+    }
+}
+
+async function keyPairs(signal: AbortSignal): Promise<Row[]> {
+    const { keypairs } = await get<{ keypairs: { keypair: { name: string } }[] }>('compute', '/os-keypairs', signal)
+    const kind = t('search.keyPair')
+    return keypairs.map(({ keypair: { name } }) => ({ key: `${name} ${kind}`, name, kind, href: link('keys') }))
+}
+
+// A bucket's name is in no key of its objects, or they would all match it.
+async function bucketsAndObjects(signal: AbortSignal): Promise<Row[]> {
+    const names = (await listBuckets(signal)).map(bucket => bucket.id)
+    return (await sampleBuckets(names, signal)).flatMap(({ bucket, entries, complete }, i): Row[] => [
+        {
+            key: `${bucket} ${t('saved.bucket')}`,
+            name: bucket,
+            kind: t('saved.bucket'),
+            href: link('objects', bucket),
+            isPartial: !complete,
+        },
+        ...entries.map(({ name, folder }) => ({
+            key: `${name} ${i}${folder ? '/' : ''}`,
+            name,
+            kind: t(folder ? 'search.folder' : 'search.object'),
+            href: (folder ? folderLink : objectLink)(bucket, name),
+            bucket,
+        })),
+    ])
+}
+
+function otherProjects(): Kind[] {
+    const loadingNames = projectNames()
+    return EVERY_KIND.map(({ word, service, load }) => ({
+        word,
+        service,
+        load: async (signal, warn) => {
+            const names = await loadingNames
+            return (await load(signal, names, warn))
+                .filter(one => isForeign(one.owner))
+                .map(({ id, name, kind, owner, place }) => ({
+                    key: `${id} ${kind} ${owner}`,
+                    name: name || id,
+                    kind,
+                    addresses: place,
+                    project: names.get(owner) ?? owner,
+                    href: resourceLink(id),
+                }))
+        },
+    }))
+}
+
+function kinds(): Kind[] {
+    const own = [
+        listed('server', 'compute', '/servers/detail', 'servers', ownPage('servers'), ALL_TENANTS),
+        listed('volume', 'volume', '/volumes', 'volumes', ownPage('volumes'), ALL_TENANTS),
+        listed('jobs.backup', 'volume', '/backups', 'backups', listPage('backups'), ALL_TENANTS),
+        ...LISTS,
+    ]
     const forAdmins = [
-        kind('admin.users', 'identity', '/users', 'users', ownPage('users')),
-        kind('admin.groups', 'identity', '/groups', 'groups', ownPage('groups')),
-        kind('admin.projects', 'identity', '/projects', 'projects', ownPage('projects')),
+        listed('iamUser', 'identity', '/users', 'users', ownPage('users')),
+        listed('iamGroup', 'identity', '/groups', 'groups', ownPage('groups')),
+        listed('project', 'identity', '/projects', 'projects', ownPage('projects')),
     ]
     return [
-        kind('servers', 'compute', '/servers/detail', 'servers', ownPage('servers')),
-        kind('images', 'image', '/images', 'images', listPage('images')),
-        { word: 'keyPairs', service: 'compute', load: keyPairs, href: listPage('keys') },
-        { word: 'buckets', service: 'object-store', load: listBuckets, href: ownPage('objects') },
-        kind('volumes', 'volume', '/volumes', 'volumes', ownPage('volumes')),
-        kind('snapshots', 'volume', '/snapshots', 'snapshots', listPage('snapshots')),
-        kind('volumeBackups', 'volume', '/backups', 'backups', listPage('backups')),
-        kind('recoveryPoints', 'compute', '/recovery-points', 'recovery_points', listPage('recovery-points')),
-        kind('schedules', 'compute', '/backup-schedules', 'schedules', listPage('schedules')),
-        kind('networks', 'network', '/networks' + own, 'networks', ownPage('networks')),
-        kind('subnets', 'network', '/subnets' + own, 'subnets', s => link('networks', s.network_id!)),
-        kind('routers', 'network', '/routers' + own, 'routers', ownPage('routers')),
-        kind('floatingIps', 'network', '/floatingips' + own, 'floatingips', listPage('floating')),
-        kind('securityGroups', 'network', '/security-groups' + own, 'security_groups', ownPage('security')),
-        kind('balancers', 'load-balancer', '/loadbalancers' + own, 'loadbalancers', ownPage('balancers')),
-        kind('firewalls', 'network', '/fwaas/firewall_groups' + own, 'firewall_groups', listPage('firewalls')),
-        kind('vpn', 'network', '/vpn/ipsec-site-connections' + own, 'ipsec_site_connections', ownPage('vpn')),
-        kind(
-            'policyGroups',
-            'network',
-            '/grouppolicy/policy_target_groups' + own,
-            'policy_target_groups',
-            listPage('policy'),
-        ),
-        ...(isAdmin() ? forAdmins : []),
+        ...(isAdmin() ? [...otherProjects(), ...forAdmins.map(kindOf)] : []),
+        ...own.map(kindOf),
+        { word: 'keyPairs', service: 'compute', load: keyPairs },
+        { word: 'buckets', service: 'object-store', load: bucketsAndObjects },
     ]
 }
 
-export const addressesOf = (server: Thing): string[] =>
-    Object.values(server.addresses ?? {}).flatMap(all => all.map(one => one.addr))
-
-function rowOf(kind: Kind, thing: Thing): Row {
-    return {
-        key: `${thing.id} ${kind.word}`,
-        name: thing.name || thing.floating_ip_address || thing.id,
-        kind: t(kind.word),
-        addresses: [...addressesOf(thing), thing.cidr, thing.floating_ip_address, thing.vip_address]
-            .filter(Boolean)
-            .join(' '),
-        href: kind.href(thing),
-    }
+function Unsearched({ buckets }: { buckets: Row[] }) {
+    if (!buckets.length) return null
+    return (
+        <p class="coverage caution" role="status">
+            {t('search.partial')}
+            {buckets.slice(0, BUCKETS_NAMED_MAX).map(({ name, href }, i) => (
+                <span key={name}>
+                    {i ? ', ' : ' '}
+                    <a href={href}>{name}</a>
+                </span>
+            ))}
+            {buckets.length > BUCKETS_NAMED_MAX &&
+                ' ' + t('andMore', { count: number(buckets.length - BUCKETS_NAMED_MAX) })}
+        </p>
+    )
 }
 
 export function Search() {
-    const found = useGathered(kinds(), async (kind, signal) =>
-        (await kind.load(signal)).map(thing => rowOf(kind, thing)),
-    )
+    const found = useGathered(useMemo(kinds, []), (kind, signal, warn) => kind.load(signal, warn))
+    const projectColumn: Column<Row> = { word: 'project', value: row => row.project }
     useEffect(() => document.querySelector<HTMLElement>('[data-find]')?.focus(), [])
     return (
         <>
@@ -120,6 +165,8 @@ export function Search() {
             {found.errors.map(error => (
                 <Trouble key={error.message} error={error} />
             ))}
+            {isAdmin() && <p class="coverage note">{t('search.everywhere')}</p>}
+            <Unsearched buckets={found.data?.filter(row => row.isPartial) ?? []} />
             <Table
                 name="search"
                 live={found}
@@ -130,7 +177,13 @@ export function Search() {
                 columns={[
                     { word: 'name', value: row => row.name, wide: true },
                     { word: 'kind', value: row => row.kind },
-                    { word: 'addresses', value: row => row.addresses, minor: true },
+                    {
+                        word: 'everywhere.place',
+                        value: row => row.addresses,
+                        show: row => row.bucket ?? row.addresses,
+                        minor: true,
+                    },
+                    ...(isAdmin() ? [projectColumn] : []),
                 ]}
             />
         </>
