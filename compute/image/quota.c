@@ -3,6 +3,7 @@
  *
  * Nobody says beforehand how long an upload will be. So one that begins within the limit may end beyond it; then it is the last one. */
 #include "compute/image/private.h"
+#include "proxy/rest/over_quota.h"
 
 static const char *const names[GLANCE_QUOTAS] = {
     [GLANCE_ROOM] = "image_size_total", [GLANCE_STAGING] = "image_stage_total",
@@ -58,6 +59,7 @@ int glance_claim(struct rest_call *call, const char *project, enum glance_quota 
 
     if (glance_room(g, project, quota, more))
         return 0;
+    rest_over_quota(call, names[quota], used(g, project, quota), limit_of(g, project, quota), more);
     return rest_fail(call, 413, "Quota exceeded for %s: the project has %lld, and may have %lld.", names[quota],
                      (long long)used(g, project, quota), (long long)limit_of(g, project, quota));
 }

@@ -2,6 +2,7 @@
 #include "compute/server/server.h"
 #include "compute/server/image_wait.h"
 #include "proxy/block/api/lazy_restore.h"
+#include "proxy/rest/over_quota.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -181,9 +182,11 @@ static int check_unified(struct rest_call *call, const char *project, const stru
 {
     for (int i = 0; i < count; i++) {
         int64_t limit = unified(call, project, needs[i].quota), used = rest_used(call, project, needs[i].quota);
-        if (limit >= 0 && needs[i].more > 0 && used + needs[i].more > limit)
-            return rest_fail(call, 403, "Quota exceeded for %s: Requested %lld, but already used %lld of %lld %s", needs[i].quota, (long long)needs[i].more,
-                             (long long)used, (long long)limit, needs[i].quota);
+        if (limit < 0 || needs[i].more <= 0 || used + needs[i].more <= limit)
+            continue;
+        rest_over_quota(call, needs[i].quota, used, limit, needs[i].more);
+        return rest_fail(call, 403, "Quota exceeded for %s: Requested %lld, but already used %lld of %lld %s", needs[i].quota, (long long)needs[i].more,
+                         (long long)used, (long long)limit, needs[i].quota);
     }
     return 0;
 }

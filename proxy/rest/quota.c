@@ -8,6 +8,7 @@
 
 #include "base/uuid.h"
 #include "identity/retire.h"
+#include "proxy/rest/over_quota.h"
 
 #define DEFAULTS ".default"   /* Where the limits of all projects are that have none of their own. */
 
@@ -134,11 +135,23 @@ void rest_pass(struct rest_call *call, const char *name)
         txn_put(call->txn, &passed.base, "gate/%s", name);
 }
 
+void rest_over_quota(struct rest_call *call, const char *quota, int64_t used, int64_t limit, int64_t needed)
+{
+    struct slice name = http_quote(call->arena, slice_str(quota), "");
+    const char  *figures = arena_printf(call->arena, "name=%.*s&used=%lld&limit=%lld&needed=%lld", SLICE_ARG(name), (long long)used,
+                                        (long long)limit, (long long)needed);
+
+    call->headers = 0;   /* The others are for an answer without an error. */
+    if (figures)
+        rest_header(call, OVER_QUOTA_HEADER, figures);
+}
+
 const struct rest_need *rest_claim(struct rest_call *call, const char *project, const struct rest_need *needs, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
         int64_t limit = rest_limit(call, project, needs[i].quota), used = rest_used(call, project, needs[i].quota);
         if (needs[i].more > 0 && limit >= 0 && used + needs[i].more > limit) {
+            rest_over_quota(call, needs[i].quota, used, limit, needs[i].more);
             rest_fail(call, 413, "Quota exceeded for %s: requested %lld, but already used %lld of %lld.", needs[i].quota,
                       (long long)needs[i].more, (long long)used, (long long)limit);
             return &needs[i];

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "proxy/rest/authorize.h"
 #include "proxy/rest/body_limit.h"
+#include "proxy/rest/over_quota.h"
 #include "proxy/rest/subject.h"
 
 COUNTER(rest_repeated, "Requests that were judged again, because what they had seen was changed meanwhile.");
@@ -106,6 +107,14 @@ static json_t *fault(int status, const char *message)
     return json_pack("{s:{s:i, s:s}}", name, "code", status, "message", message);
 }
 
+/* NULL: no quota has refused the call. */
+static const char *quota_figures(const struct rest_call *call)
+{
+    bool refused = call->status == 403 || call->status == 409 || call->status == 413;
+
+    return refused && call->headers && strcmp(call->header[0].name, OVER_QUOTA_HEADER) == 0 ? call->header[0].value : NULL;
+}
+
 WAITS static void reply(struct rest_call *call)
 {
     struct http_request   *rq = call->rq;
@@ -137,6 +146,8 @@ WAITS static void reply(struct rest_call *call)
         http_reply_headerf(rq, "ETag", "\"%s\"", call->etag);
     for (uint32_t i = 0; i < call->headers && call->status == 0; i++)
         http_reply_header(rq, call->header[i].name, slice_str(call->header[i].value));
+    if (quota_figures(call))
+        http_reply_header(rq, OVER_QUOTA_HEADER, slice_str(quota_figures(call)));
     http_reply_header(rq, "X-Compute-Request-Id", slice_str(rq->trace));
     if (shown)
         http_reply_body(rq, type, slice_str(shown));
@@ -554,6 +565,11 @@ int rest_ask_as(struct rest *rest, struct rest_call *caller, const char *method,
     if (split(call, &path) == 0 && find_route(call, &path) == 0) {
         if (rest_authorize(call) == 0 && check_body(call) == 0)
             run(call);
+    }
+    const char *figures = quota_figures(call) ? arena_str(caller->arena, slice_str(quota_figures(call))) : NULL;
+    if (figures) {
+        caller->headers = 0;
+        rest_header(caller, OVER_QUOTA_HEADER, figures);
     }
     if (call->status)
         rest_fail(caller, call->status, "%s", call->message);

@@ -1,9 +1,14 @@
 #!/usr/bin/env tests/python
 """The frame around the pages: logging in and out, navigation, keys, tables, language and theme, and Overview."""
+import io
+import zipfile
+
+from selenium.webdriver.common.action_chains import ActionChains
 from selenium.webdriver.common.keys import Keys
 
 from browser import BACKUP_TABS, NARROW, WIDE
 from harness import awkward, check, main
+from objects_page import Container
 
 ADMIN_PAGES = {'users', 'groups', 'projects', 'roles', 'quotas', 'flavors', 'volume-types', 'image-properties',
                'cluster', 'machines', 'drives', 'repair', 'top', 'charts', 'usage'}
@@ -164,6 +169,111 @@ def failures(site):
     browser.until('no notice', lambda: 'does not answer' not in browser.text())
 
 
+def refusals(site):
+    """A quota's refusal has the limit, the use and the next step, in the user's language. IDs become names."""
+    browser, api = site.browser, site.api
+    network = api.call('POST', 'network', '/networks', {'network': {'name': 'the first'}})['network']['id']
+    used = api.get('network', f'/quotas/{api.project}/details')['quota']['network']['used']
+    api.call('PUT', 'network', '/quotas/' + api.project, {'quota': {'network': used}})
+    site.log_in('member')
+    for language, text in (('한국어', f'“네트워크” 할당량이 부족합니다. 한도 {used} 중 {used} 사용 중'),
+                           ('English', f'“Networks” is too small: {used} of {used} in use, and 1 more needed. Delete')):
+        browser.choose(browser.find('[data-action="@frame.language"]'), language)
+        browser.js('location.hash = "#/networks/list"')
+        browser.press('@networks.create')
+        browser.fill(network='one too many', cidr='10.9.0.0/24')
+        browser.refused(text)
+    check(not api.named('network', '/networks', 'one too many'))
+    api.call('DELETE', 'network', '/quotas/' + api.project)
+
+    api.call('POST', 'network', '/ports', {'port': {'network_id': network}})
+    browser.act('the first', 'Delete')
+    browser.send()
+    said = browser.find('dialog .trouble').text
+    check('still in use' in said and '“the first”' in said and network not in said, said)
+    browser.cancel()
+
+    box = Container(site, 'small', X_Container_Meta_Quota_Bytes='2048')
+    box.put('old', bytes(1024))
+    box.show()
+    browser.find('[data-action="@table.find"]')
+    browser.driver.find_element('css selector', '[data-action="@objects.upload"]').send_keys(
+        site.file('large', bytes(2000)))
+    browser.sees('“Size of the bucket” is too small for this: 1 KiB of 2 KiB in use')
+    check(box.names() == ['old'])
+    site.role = None
+
+
+def deletion_on_own_page(site):
+    browser, api = site.browser, site.api
+    image = api.call('POST', 'image', '/images', {'name': 'disk', 'disk_format': 'raw', 'container_format': 'bare'})
+    api.call('PUT', 'image', f'/images/{image["id"]}/file', b'\1' * 4096, {'Content-Type': 'application/octet-stream'})
+    server = {'name': 'doomed', 'imageRef': image['id'], 'networks': 'none',
+              'flavorRef': api.get('compute', '/flavors')['flavors'][0]['id']}
+    made = {'servers': api.call('POST', 'compute', '/servers', {'server': server})['server'],
+            'volumes': api.call('POST', 'volume', '/volumes', {'volume': {'name': 'doomed', 'size': 1}})['volume']}
+    for page, service in ('servers', 'compute'), ('volumes', 'volume'):
+        browser.js('location.hash = arguments[0]', f'#/{page}/{made[page]["id"]}')
+        browser.act(None, f'@{page}.delete')
+        browser.confirm('doomed')
+        browser.until('the list', lambda: browser.js('return location.hash') == '#/' + page)  # noqa: B023
+        browser.gone('doomed')
+        check(not api.named(service, '/' + page, 'doomed') and not browser.js('return test.find(".trouble", null)'))
+    browser.click('Open the recycle bin')
+    browser.row('doomed')
+
+    other = api.call('POST', 'volume', '/volumes', {'volume': {'name': 'by another', 'size': 1}})['volume']['id']
+    browser.js('location.hash = arguments[0]', '#/volumes/' + other)
+    browser.sees('available')
+    api.call('DELETE', 'volume', '/volumes/' + other)
+    browser.js('document.dispatchEvent(new Event("visibilitychange"))')
+    browser.sees('does not exist, or was deleted')
+    check('available' not in browser.text())
+
+
+def ticks_on_two_pages(site):
+    browser, box = site.browser, Container(site, 'paged')
+    names = [f'{number:03}' for number in range(203)]
+    for name in names:
+        box.put(name)
+
+    def tick(name):
+        browser.hit(browser.row(name).find_element('css selector', '[type=checkbox]'))
+    box.show()
+    tick('001')
+    browser.press('@table.next')
+    tick('201')
+    browser.press('@objects.archive')
+    browser.submit()
+    with zipfile.ZipFile(io.BytesIO(site.downloaded('paged.zip'))) as saved:
+        check({name: saved.read(name) for name in saved.namelist()} == {'001': b'001', '201': b'201'})
+    browser.press('@table.previous')
+    tick('002')
+    browser.press('@table.untick')
+    tick('003')
+    browser.press('@table.next')
+    tick('202')
+    browser.click('Delete (2)')
+    browser.confirm('003', '202')
+    site.until('the deletion', lambda: set(names) - set(box.names()) == {'003', '202'})
+    browser.until('no ticks', lambda: '@objects.archive' not in browser.offered())
+
+
+def double_click(site):
+    """Neither a double click nor a second click during the request makes a second key."""
+    browser, path = site.browser, f'/users/{site.api.user}/credentials/OS-EC2'
+    before = len(site.api.get('identity', path)['credentials'])
+    browser.open('account')
+    browser.js('''window.realFetch = fetch
+                  const held = new Promise(resolve => window.release = resolve)
+                  window.fetch = (url, o) => (o?.method === 'POST' ? held : Promise.resolve()).then(() => realFetch(url, o))''')
+    button = browser.find('[data-action="@s3keys.create"]')
+    ActionChains(browser.driver).double_click(button).pause(0.6).click(button).perform()
+    browser.js('release(); window.fetch = realFetch')
+    browser.dismiss()
+    check(len(site.api.get('identity', path)['credentials']) == before + 1)
+
+
 def project_switch(site):
     browser, api, name = site.browser, site.api, awkward('other')
     project = api.call('POST', 'identity', '/projects', {'project': {'name': name}})['project']['id']
@@ -196,5 +306,5 @@ def sessions(site):
 
 
 if __name__ == '__main__':
-    main([overview, navigation, every_page_in_korean, roles, keys, failures, project_switch, tables, sessions],
-         '--no-compute')
+    main([overview, navigation, every_page_in_korean, roles, keys, failures, refusals, deletion_on_own_page,
+          ticks_on_two_pages, double_click, project_switch, tables, sessions], '--no-compute')

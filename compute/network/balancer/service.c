@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "compute/network/balancer/private.h"
+#include "proxy/rest/over_quota.h"
 
 /* The network service keeps a project's limits under its plain ID, and passes over keys that begin with a dot. */
 #define QUOTA_PREFIX ".lb-"
@@ -29,8 +30,11 @@ int lb_claim(struct rest_call *call, const char *project, int kind, int64_t more
 
     if (limit < 0)
         return 0;
-    if (mirror_count(call->mirror, kind, project) + more > limit)
+    if (mirror_count(call->mirror, kind, project) + more > limit) {
+        rest_over_quota(call, quotas[kind - BALANCER].name, mirror_count(call->mirror, kind, project), limit,
+                        more);
         return rest_fail(call, 403, "Quota has been met for resources: %s", lb_resource(kind)->noun);
+    }
     rest_gate(call, project);
     return 0;
 }

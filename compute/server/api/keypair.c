@@ -3,6 +3,7 @@
 
 #include "compute/server/private.h"
 #include "compute/server/api/ssh_key.h"
+#include "proxy/rest/over_quota.h"
 
 /* --- Whose. --- */
 
@@ -175,8 +176,10 @@ WAITS static int keypair_create(struct rest_call *call)
     if (find(call, user, k.name))
         return rest_fail(call, 409, "Key pair '%s' already exists.", k.name);
     int64_t limit = rest_limit(call, call->project, "key_pairs");
-    if (limit >= 0 && count_of(call->mirror, user) >= limit)
+    if (limit >= 0 && count_of(call->mirror, user) >= limit) {
+        rest_over_quota(call, "key_pairs", count_of(call->mirror, user), limit, 1);
         return rest_fail(call, 403, "Quota exceeded, too many key pairs.");
+    }
     k.user_id = rest_str(call, user);
     k.type = certificate ? "x509" : "ssh";
     k.public_key = rest_str(call, pair ? pair->public_key : text);

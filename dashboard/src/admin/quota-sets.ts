@@ -5,6 +5,7 @@ import type { ProjectLimit, Ref, RegisteredLimit } from '../api/identity'
 import type { Image } from '../api/image'
 import type { QuotaDetail } from '../api/network'
 import { ask, type Service } from '../base/api'
+import { QUOTA_WORDS } from '../base/quota-words'
 import { session } from '../base/session'
 import type { Word } from '../base/words'
 
@@ -56,7 +57,7 @@ export const accountOf = (project: string): string =>
 const objects: QuotaSet = {
     service: 'object-store',
     word: 'objectStorage',
-    words: { gib: 'admin.objectGib' },
+    words: QUOTA_WORDS['object-store'],
     read: async (project, signal) => {
         const { headers } = await ask('object-store', 'HEAD', accountOf(project), { signal })
         const limit = headers.get('X-Account-Meta-Quota-Bytes')
@@ -96,7 +97,7 @@ const limitNamed = <T extends { resource_name: string }>(limits: T[], name: stri
 const images: QuotaSet = {
     service: 'image',
     word: 'images',
-    words: { image_count_total: 'images', image_size_total: 'admin.imageMib' },
+    words: QUOTA_WORDS.image,
     read: async (project, signal) => {
         const [{ defaults, own }, stored] = await Promise.all([
             imageLimits(project, signal),
@@ -140,49 +141,24 @@ export const sets: QuotaSet[] = [
     {
         ...quotaSets('compute', '/detail'),
         word: 'compute',
-        words: {
-            instances: 'servers',
-            cores: 'cpus',
-            ram: 'admin.ramMib',
-            key_pairs: 'keyPairs',
-            server_groups: 'admin.serverGroups',
-        },
+        words: QUOTA_WORDS.compute,
     },
     {
         ...quotaSets('volume', '?usage=true'),
         word: 'storage',
-        words: {
-            volumes: 'volumes',
-            snapshots: 'snapshots',
-            gigabytes: 'admin.volumeGib',
-            backups: 'admin.backups',
-            backup_gigabytes: 'admin.backupGib',
-        },
+        words: QUOTA_WORDS.volume,
     },
     {
         ...quotas('network'),
         word: 'network',
-        words: {
-            network: 'networks',
-            subnet: 'subnets',
-            port: 'ports',
-            router: 'routers',
-            floatingip: 'floatingIps',
-            security_group: 'securityGroups',
-            security_group_rule: 'admin.securityRules',
-        },
+        words: QUOTA_WORDS.network,
         read: async (project, signal) =>
             (await get<{ quota: Record<string, QuotaDetail> }>('network', `/quotas/${project}/details`, signal)).quota,
     },
     {
         ...quotas('load-balancer'),
         word: 'admin.balancers',
-        words: {
-            load_balancer: 'admin.balancers',
-            listener: 'admin.listeners',
-            pool: 'admin.pools',
-            member: 'admin.members',
-        },
+        words: QUOTA_WORDS['load-balancer'],
         read: async (project, signal) =>
             mapValues(
                 (await get<{ quota: Record<string, number> }>('load-balancer', `/quotas/${project}`, signal)).quota,

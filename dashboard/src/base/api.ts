@@ -1,5 +1,7 @@
 // base/api.ts - calls to the cloud's public APIs, by the way beneath /api/ that the dashboard's port has to them.
+import { objectQuota } from './object-quota'
 import { hasDotSegment } from './path'
+import { explainRefusal, noteName, QUOTA_HEADER } from './refusal'
 import { session, tokenRefused } from './session'
 import { Store } from './store'
 import { t } from './words'
@@ -22,29 +24,18 @@ const PAGE = 1000
 export const LIST_MAX = 20000
 export const lastCutList = new Store('')   // The frame tells the user.
 
-// What went wrong, in the service's own words, and the id by which its log can be searched.
+// What went wrong, and the id by which its log can be searched.
 export class ApiError extends Error {
     constructor(readonly status: number, message: string, readonly request: string) { super(message) }
 }
 
-// Each service has its own form of errors; all have a sentence somewhere inside.
-function sentence(text: string): string {
-    const look = (value: unknown): string => {
-        if (!value || typeof value !== 'object') return ''
-        const { message, detail, error } = value as Record<string, unknown>
-        if (typeof message === 'string' && message) return message
-        if (typeof detail === 'string' && detail) return detail
-        if (typeof error === 'string' && error) return error
-        return Object.values(value).map(look).find(Boolean) ?? ''
-    }
-    if (/<Error>.*<Message>/s.test(text)) return new DOMParser().parseFromString(text.trim(), 'application/xml').querySelector('Message')?.textContent ?? ''
-    let found = (/<p>([\s\S]*?)<\/p>/.exec(text)?.[1] ?? text).replace(/<[^>]*>/g, ' ')
-    try { found = look(JSON.parse(text)).replaceAll('<br />', ' ') } catch { /* Not JSON: a page, or a line of text. */ }
-    return found.replace(/\s+/g, ' ').trim().slice(0, 500)
+export function errorOf(status: number, text: string, request: string, quota?: string | null): ApiError {
+    return new ApiError(status, explainRefusal(status, text, quota), request)
 }
 
-export function errorOf(status: number, text: string, request: string): ApiError {
-    return new ApiError(status, sentence(text) || t('answeredStatus', { status }), request)
+async function refusalOf(service: Service, path: string, status: number, text: string, header: (name: string) => string | null): Promise<ApiError> {
+    const ofObjects = service === 'object-store' && /exceeds quota|<Code>QuotaExceeded/.test(text)
+    return errorOf(status, text, header('X-Openstack-Request-Id') ?? '', ofObjects ? await objectQuota(path) : header(QUOTA_HEADER))
 }
 
 export interface Options { json?: unknown, body?: BodyInit, headers?: Record<string, string>, signal?: AbortSignal, anonymous?: boolean }
@@ -77,7 +68,7 @@ export async function ask(service: Service, method: string, path: string, option
     if (answer.ok) return answer
     const used = headers['X-Auth-Token']
     if (answer.status === 401 && used) tokenRefused(used)
-    throw errorOf(answer.status, await answer.text(), answer.headers.get('X-Openstack-Request-Id') ?? '')
+    throw await refusalOf(service, path, answer.status, await answer.text(), name => answer.headers.get(name))
 }
 
 // Services answer what their documentation says; types for all of it would be longer than the pages.
@@ -85,7 +76,9 @@ export type Json = any
 
 export async function call(service: Service, method: string, path: string, json?: unknown, options: Options = {}): Promise<Json> {
     const text = await (await ask(service, method, path, { ...options, json })).text()
-    return text ? JSON.parse(text) : null
+    const answer = text ? JSON.parse(text) : null
+    Object.values(answer ?? {}).flat().forEach(noteName)
+    return answer
 }
 
 export const get = (service: Service, path: string, signal?: AbortSignal): Promise<Json> => call(service, 'GET', path, undefined, { signal })
@@ -115,7 +108,7 @@ export function send(service: Service, method: string, path: string, body: Blob,
         for (const [name, value] of Object.entries({ ...headersFor(service), ...headers })) request.setRequestHeader(name, value)
         request.upload.onprogress = event => progress(event.loaded)
         request.onload = () => request.status < 300 ? resolve()
-            : reject(errorOf(request.status, request.responseText, request.getResponseHeader('X-Openstack-Request-Id') ?? ''))
+            : refusalOf(service, path, request.status, request.responseText, name => request.getResponseHeader(name)).then(reject, reject)
         request.onerror = () => reject(new ApiError(0, t('unreachable'), ''))
         request.onabort = () => reject(new DOMException('', 'AbortError'))
         signal?.addEventListener('abort', () => request.abort())

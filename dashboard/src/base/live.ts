@@ -1,5 +1,6 @@
 // base/live.ts - what a page shows is asked for again and again while somebody looks: quickly after a change, else calmly.
 import { useEffect, useRef, useState } from 'preact/hooks'
+import { ApiError } from './api'
 import { session } from './session'
 import { Store } from './store'
 
@@ -43,6 +44,7 @@ export function useLive<T>(key: string, load: (signal: AbortSignal, before: T | 
             } catch (error) {
                 if (mine.signal.aborted) return
                 state.current.error = error as Error
+                if (error instanceof ApiError && error.status === 404) seen.delete(name)   // What is gone has no last state.
             }
             redraw(n => n + 1)
             const data = seen.get(name) as T | undefined

@@ -3,6 +3,8 @@ import activityEn from '../words/activity.en.json'
 import activityKo from '../words/activity.ko.json'
 import adminEn from '../words/admin.en.json'
 import adminKo from '../words/admin.ko.json'
+import frameEn from '../words/frame.en.json'
+import frameKo from '../words/frame.ko.json'
 import networksEn from '../words/networks.en.json'
 import networksKo from '../words/networks.ko.json'
 import objectsEn from '../words/objects.en.json'
@@ -19,8 +21,8 @@ import commonEn from '../words/en.json'
 import commonKo from '../words/ko.json'
 import { remember, remembered, Store } from './store'
 
-const en = { ...commonEn, ...activityEn, ...adminEn, ...networksEn, ...objectsEn, ...operatorEn, ...recoveryEn, ...serversEn, ...targetsEn }
-const ko = { ...commonKo, ...activityKo, ...adminKo, ...networksKo, ...objectsKo, ...operatorKo, ...recoveryKo, ...serversKo, ...targetsKo }
+const en = { ...commonEn, ...activityEn, ...adminEn, ...frameEn, ...networksEn, ...objectsEn, ...operatorEn, ...recoveryEn, ...serversEn, ...targetsEn }
+const ko = { ...commonKo, ...activityKo, ...adminKo, ...frameKo, ...networksKo, ...objectsKo, ...operatorKo, ...recoveryKo, ...serversKo, ...targetsKo }
 
 export type Word = keyof typeof en
 export type Language = 'en' | 'ko'

@@ -19,7 +19,7 @@ export function show(dialog: (close: () => void) => ComponentChildren) {
 function Dialog({ close, children }: { close: () => void, children: ComponentChildren }) {
     const element = useRef<HTMLDialogElement>(null)
     useLayoutEffect(() => {
-        const dialog = element.current!, opener = document.activeElement as HTMLElement | null
+        const dialog = element.current!, opener = (document.querySelector('button[aria-busy=true]') ?? document.activeElement) as HTMLElement | null
         dialog.showModal()
         return () => {
             dialog.close()

@@ -1,4 +1,5 @@
 // ui/form.tsx - a form is a table of fields.
+import { Fragment } from 'preact'
 import { useEffect, useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { t, type Word } from '../base/words'
 import { Trouble } from './notices'
@@ -14,6 +15,7 @@ export interface Field {
     follows?: string                     // The options are loaded again when the field of this name changes.
     autocomplete?: 'username' | 'current-password'
     hint?: Word
+    heading?: Word                       // Of this field and those after it.
     initial?: unknown
     required?: boolean
     min?: number
@@ -32,7 +34,10 @@ export function Fields({ fields, values, change }: { fields: Field[], values: Va
     const latest = useRef(values)
     latest.current = values
     return <div class="fields">{fields.filter(f => !f.when || f.when(values)).map(f =>
-        <Entry key={f.name} field={f} values={values} set={value => change(latest.current = { ...latest.current, [f.name]: value })} />)}</div>
+        <Fragment key={f.name}>
+            {f.heading && <h3>{t(f.heading)}</h3>}
+            <Entry field={f} values={values} set={value => change(latest.current = { ...latest.current, [f.name]: value })} />
+        </Fragment>)}</div>
 }
 
 interface Control { field: Field, values: Values, set: (value: unknown) => void }
@@ -43,8 +48,10 @@ function Entry({ field, values, set }: Control) {
     const { kind = 'text', word, hint, required } = field
     const common = { id, required, name: field.name, 'aria-describedby': hint && id + 'hint' }
     const text = (event: Event) => set((event.currentTarget as HTMLInputElement).value)
+    // Blanks around a name are invisible wherever the name is shown. In other texts, such as a prefix, they have a meaning.
+    const trim = [field.name, word].some(s => /name$/i.test(s)) && !field.autocomplete ? (event: Event) => set((event.currentTarget as HTMLInputElement).value.trim()) : undefined
     const control = {
-        text: () => <input {...common} type="text" value={value} pattern={field.pattern} autocomplete={field.autocomplete ?? 'off'} spellcheck={false} onInput={text} />,
+        text: () => <input {...common} type="text" value={value} pattern={field.pattern} autocomplete={field.autocomplete ?? 'off'} spellcheck={false} onInput={text} onChange={trim} />,
         password: () => <input {...common} type="password" value={value} autocomplete={field.autocomplete ?? 'new-password'} onInput={text} />,
         number: () => <input {...common} type="number" value={value} min={field.min} max={field.max}
             onInput={event => set(event.currentTarget.value === '' ? undefined : event.currentTarget.valueAsNumber)} />,

@@ -3,18 +3,19 @@ import { ApiError, lastCutList, LIST_MAX } from '../base/api'
 import { number } from '../base/format'
 import { changed } from '../base/live'
 import { Store, useStore } from '../base/store'
-import { t } from '../base/words'
+import { t, type Word } from '../base/words'
 import { Icon } from './parts'
 
-interface Notice { id: number, text: string, request?: string, bad: boolean }
+export interface Pointer { href: string, word: Word }
+interface Notice { id: number, text: string, request?: string, bad: boolean, pointer?: Pointer }
 const notices = new Store<Notice[]>([])
-const SHOWN_MS = 5000, NOTICES_MAX = 5
+const SHOWN_MS = 5000, POINTER_MS = 15000, NOTICES_MAX = 5
 let last = 0
 
-export function notify(text: string, bad = false, request?: string) {
-    const notice = { id: ++last, text, request, bad }
+export function notify(text: string, bad = false, request?: string, pointer?: Pointer) {
+    const notice = { id: ++last, text, request, bad, pointer }
     notices.set([...notices.value, notice].slice(-NOTICES_MAX))
-    if (!bad) setTimeout(() => drop(notice.id), SHOWN_MS)
+    if (!bad) setTimeout(() => drop(notice.id), pointer ? POINTER_MS : SHOWN_MS)
 }
 const drop = (id: number) => notices.set(notices.value.filter(n => n.id !== id))
 
@@ -51,7 +52,7 @@ export function Notices() {
     return <div class="notices" role="status" aria-live="polite">
         {useStore(notices).map(n => <div key={n.id} class={n.bad ? 'notice bad' : 'notice'}>
             <Icon name={n.bad ? 'alert' : 'check'} />
-            <div>{n.text}{n.request && <small>{t('requestId')} <code>{n.request}</code></small>}</div>
+            <div>{n.text}{n.pointer && <small><a href={n.pointer.href}>{t(n.pointer.word)}</a></small>}{n.request && <small>{t('requestId')} <code>{n.request}</code></small>}</div>
             <button class="quiet" data-action="@notice.close" aria-label={t('close')} onClick={() => drop(n.id)}><Icon name="close" /></button>
         </div>)}
     </div>

@@ -1,5 +1,5 @@
 // ui/parts.tsx - the small things that pages are made of.
-import type { ComponentChildren } from 'preact'
+import { type ComponentChildren, createContext } from 'preact'
 import { useContext, useRef, useState } from 'preact/hooks'
 import { number } from '../base/format'
 import { manualOf } from '../base/manual'
@@ -55,11 +55,19 @@ export function Meter({ word, used, limit, show = number }: { word: Word, used: 
     </div>
 }
 
-interface ButtonProps { action: ActionId, word: Word, onClick: () => void, icon?: IconName, create?: boolean, disabled?: boolean }
+interface ButtonProps { action: ActionId, word: Word, onClick: () => unknown, icon?: IconName, create?: boolean, disabled?: boolean }
 
-// 'create' makes it the page's main button, which the key 'n' presses.
+// 'create' makes it the page's main button, which the key 'n' presses. While the promise of 'onClick' is pending, the button is busy.
 export function Button({ action, word, onClick, create, icon = create ? 'launch' : undefined, disabled }: ButtonProps) {
-    return <button type="button" class={create ? 'main' : undefined} data-action={action} data-create={create} disabled={disabled} onClick={onClick}>
+    const [busy, setBusy] = useState(false)
+    const press = (event: MouseEvent) => {
+        if (event.detail > 1) return   // The second click of a double click.
+        const work = onClick()
+        if (!(work instanceof Promise)) return
+        setBusy(true)
+        work.finally(() => setBusy(false))
+    }
+    return <button type="button" class={create ? 'main' : undefined} data-action={action} data-create={create} disabled={disabled || busy} aria-busy={busy} onClick={press}>
         {icon && <Icon name={icon} />}{t(word)}
     </button>
 }
@@ -73,6 +81,9 @@ function ManualButton({ path }: { path: string }) {
     </>
 }
 
+// Inside the head of one thing's page: the list that the thing is in.
+export const Back = createContext<string | undefined>(undefined)
+
 export function Head({ title, back, children }: { title: string, back?: string, children?: ComponentChildren }) {
     const { path, tabs, allProjects } = useContext(PageInView)
     return <>
@@ -80,7 +91,7 @@ export function Head({ title, back, children }: { title: string, back?: string, 
             {back && <a class="button quiet" href={back} aria-label={t('back')}><Icon name="back" /></a>}
             <h1>{title}</h1><div class="tools">
                 {!back && allProjects !== undefined && isAdmin() && <a class="button quiet" href={link('all-projects', allProjects)}>{t('allProjects')}</a>}
-                {children}
+                <Back.Provider value={back}>{children}</Back.Provider>
             </div>
             <ManualButton path={path} />
         </header>

@@ -1,16 +1,18 @@
 // ui/table.tsx - a list of things: found by words, sorted, chosen by mouse or keys. Only the rows in view are drawn, so that
 // thousands cost what a screenful does.
 import type { ComponentChildren } from 'preact'
-import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
+import { useContext, useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { ApiError } from '../base/api'
 import { type Live } from '../base/live'
 import type { ActionId } from '../base/page'
 import type { Pager } from '../base/paged'
+import { link } from '../base/route'
 import { remember, remembered } from '../base/store'
 import { t, type Word } from '../base/words'
 import { ask, type Question } from './dialog'
 import { notify, perform, Trouble } from './notices'
-import { Icon, type IconName } from './parts'
+import { Back, Icon, type IconName } from './parts'
+import { useTicks } from './ticks'
 
 const ROW_PX = 36, SPARE_ROWS = 12   // The height of .rows tr in style.css.
 const AT_ONCE = 6                    // Requests of an action on many rows.
@@ -58,7 +60,6 @@ export function Table<T>({ name, live, id, title, columns, actions = [], href, e
     const [find, setFind] = useState('')
     const [ownOrder, setOrder] = useState<[number, boolean]>(() => JSON.parse(remembered('order.' + name) ?? '[0,true]'))
     const order = pager?.order ?? ownOrder, sortable = !pager || !!pager.order
-    const [chosen, setChosen] = useState<Set<string>>(new Set())
     const [at, setAt] = useState(0)
     const box = useRef<HTMLDivElement>(null)
     const [view, setView] = useState({ top: 0, height: 900 })
@@ -91,12 +92,8 @@ export function Table<T>({ name, live, id, title, columns, actions = [], href, e
         })
     }, [live.data, find, order, columns.length])
 
-    const picked = rows.filter(row => chosen.has(id(row)))
-    const toggle = (row: T) => {
-        const next = new Set(chosen)
-        if (!next.delete(id(row))) next.add(id(row))
-        setChosen(next)
-    }
+    const ticks = useTicks(rows, id, pager), { toggle } = ticks
+    const picked = [...ticks.elsewhere, ...ticks.inView]
     const sort = (column: number) => {
         const next: [number, boolean] = [column, order[0] === column ? !order[1] : true]
         if (pager?.setOrder) return pager.setOrder(next)
@@ -127,8 +124,9 @@ export function Table<T>({ name, live, id, title, columns, actions = [], href, e
                 onInput={event => (pager?.setFind ?? setFind)(event.currentTarget.value)} />
             {picked.length > 0 && many.map(a => {
                 const able = picked.filter(row => !a.when || a.when(row))
-                return able.length > 0 && <button key={a.word} data-action={a.id} onClick={() => begin(a, able, title)}>{t(a.word)} ({able.length})</button>
+                return able.length > 0 && <button key={a.word} data-action={a.id} onClick={() => { ticks.acted(); begin(a, able, title) }}>{t(a.word)} ({able.length})</button>
             })}
+            {ticks.elsewhere.length > 0 && <button class="quiet" data-action="@table.untick" onClick={ticks.clear}>{t('untickAll', { count: ticks.elsewhere.length })}</button>}
             <span class="count">{!live.data ? live.error ? '' : t('loading') : pager ? t('pageNumber', { page: pager.page }) : t('shown', { shown: rows.length, all: live.data.length })}</span>
             {pager && <>
                 <button class="quiet" data-action="@table.previous" aria-label={t('previousPage')} disabled={!pager.previous} onClick={pager.previous}><Icon name="back" /></button>
@@ -140,8 +138,8 @@ export function Table<T>({ name, live, id, title, columns, actions = [], href, e
             onScroll={event => setView({ top: event.currentTarget.scrollTop, height: event.currentTarget.clientHeight })}>
             <table aria-rowcount={rows.length}>
                 <thead><tr>
-                    {many.length > 0 && <th class="narrow"><input type="checkbox" data-action="@table.chooseAll" aria-label={t('chooseAll')} checked={picked.length > 0 && picked.length === rows.length}
-                        onChange={event => setChosen(new Set(event.currentTarget.checked ? rows.map(id) : []))} /></th>}
+                    {many.length > 0 && <th class="narrow"><input type="checkbox" data-action="@table.chooseAll" aria-label={t('chooseAll')} checked={rows.length > 0 && ticks.inView.length === rows.length}
+                        onChange={event => event.currentTarget.checked ? ticks.addAll() : ticks.clear()} /></th>}
                     {columns.map((c, i) => <th key={c.word} class={cellClass(c)}
                         aria-sort={sortable && order[0] === i ? order[1] ? 'ascending' : 'descending' : 'none'}>
                         {!sortable ? t(c.word) : <button class="sort" data-action="@table.sort" onClick={() => sort(i)}>{t(c.word)}</button>}</th>)}
@@ -150,9 +148,9 @@ export function Table<T>({ name, live, id, title, columns, actions = [], href, e
                 <tbody>
                     {first > 0 && <tr aria-hidden="true" style={{ height: first * ROW_PX + 'px' }} />}
                     {rows.slice(first, after).map((row, i) => <tr key={id(row)} data-id={id(row)} data-title={title(row)} aria-rowindex={first + i + 1}
-                        class={first + i === at ? 'at' : ''} aria-selected={chosen.has(id(row))} onPointerDown={() => setAt(first + i)}>
+                        class={first + i === at ? 'at' : ''} aria-selected={ticks.has(row)} onPointerDown={() => setAt(first + i)}>
                         {many.length > 0 && <td class="narrow"><input type="checkbox" data-action="@table.choose" aria-label={t('choose', { name: title(row) })}
-                            checked={chosen.has(id(row))} onChange={() => toggle(row)} /></td>}
+                            checked={ticks.has(row)} onChange={() => toggle(row)} /></td>}
                         {columns.map((c, n) => <td key={c.word} class={cellClass(c)}>
                             {n === 0 && href ? <a href={href(row)}>{c.show ? c.show(row) : c.value(row)}</a> : c.show ? c.show(row) : c.value(row)}</td>)}
                         {actions.length > 0 && <td class="narrow last"><Actions row={row} actions={actions} title={title} /></td>}
@@ -178,26 +176,41 @@ export async function runAll<T>(run: (row: T) => Promise<unknown>, rows: T[], ti
     throw error instanceof ApiError ? new ApiError(error.status, text, error.request) : new Error(text)
 }
 
+const running = new Set<string>()   // Actions without a question, each with its rows.
+
 // Does an action, after its question if it has one.
 export function begin<T>(action: Action<T>, rows: T[], title: (row: T) => string) {
     const heading = `${t(action.word)}: ${rows.length > 3 ? t('things', { count: rows.length }) : rows.map(title).join(', ')}`
     const all = () => runAll(action.run!, rows, title)
-    const { removes, keeps } = action
+    const { removes, keeps } = action, key = JSON.stringify([action.id, rows])
+    const bin = action.undo === 'bin.deleteText' ? { href: link('recycle-bin'), word: 'bin.open' as const } : undefined
     const withParts = async () => (await Promise.all(rows.map(async row => [title(row), ...await removes!(row)]))).flat()
     const names = keeps ? { affects: rows.map(title) } : { removes: removes ? withParts : rows.map(title) }
     if (action.go) action.go(rows[0])
     else if (action.together) action.together(rows)
     else if (action.form) ask(action.form(rows[0]))
-    else if (action.sure) ask({ title: heading, ...names, text: t(keeps ?? action.undo ?? 'sure'), button: action.word, danger: true, submit: () => all().then(() => notify(heading)) })
-    else perform(all, heading)
+    else if (action.sure) ask({ title: heading, ...names, text: t(keeps ?? action.undo ?? 'sure'), button: action.word, danger: true, submit: () => all().then(() => notify(heading, false, undefined, bin)) })
+    else if (!running.has(key)) {
+        running.add(key)
+        perform(all, heading).then(() => running.delete(key))
+    }
+}
+
+// The page of a deleted thing has nothing left to show, so a deletion ends on the list.
+function leaving<T>(action: Action<T>, list: string): Action<T> {
+    const { run, form } = action, here = location.hash
+    const leave = () => { if (location.hash === here) location.hash = list }
+    const thenLeave = (question: Question): Question => ({ ...question, submit: (...args) => question.submit(...args).then(leave) })
+    return { ...action, run: run && (row => run(row).then(leave)), form: form && (row => thenLeave(form(row))) }
 }
 
 // What can be done to one thing. With 'buttons', the actions that have an icon stand beside the menu.
 export function Actions<T>({ row, actions, title, buttons }: { row: T, actions: Action<T>[], title: (row: T) => string, buttons?: boolean }) {
-    const able = actions.filter(a => !a.when || a.when(row))
+    const list = useContext(Back)
+    const able = actions.filter(a => !a.when || a.when(row)).map(a => list && a.word === 'delete' ? leaving(a, list) : a)
     const apart = buttons ? able.filter(a => a.button) : []
     return <>
-        {apart.map(a => <button key={a.word} data-action={a.id} onClick={() => begin(a, [row], title)}><Icon name={a.button!} />{t(a.word)}</button>)}
+        {apart.map(a => <button key={a.word} data-action={a.id} onClick={event => event.detail > 1 || begin(a, [row], title)}><Icon name={a.button!} />{t(a.word)}</button>)}
         <Menu name={title(row)} items={able.filter(a => !apart.includes(a)).map(a => ({ id: a.id, word: a.word, run: () => begin(a, [row], title) }))} />
     </>
 }
