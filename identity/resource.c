@@ -1,6 +1,8 @@
 /* identity/resource.c - see resource.h. */
 #include "identity/resource.h"
 
+#include "base/text.h"
+
 #include <stdlib.h>
 
 /* --- Fields of records. --- */
@@ -255,6 +257,9 @@ static bool read_field(struct change *c, const struct field *f)
     if (json_is_null(member) && c->old == NULL && !(f->flags & FIELD_REQUIRED))
         return true;
     struct slice text = json_text(c->body, f->name, &bad);
+    /* As in Keystone. Nobody sees the blanks around a name, or types them at a login. A stored name may stay as it is. */
+    if (strcmp(f->name, "name") == 0 && !(c->old && slice_equal(text, slice_str(record_text(c->old, f->name)))))
+        text = slice_trim(text);
     if (bad || !valid_text(f, text))
         return false;
     if (c->old && (f->flags & FIELD_FIXED))

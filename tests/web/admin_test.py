@@ -81,6 +81,33 @@ def users(site):
     check(not site.api.named('identity', '/users', renamed))
 
 
+def default_project_and_blanks(site):
+    browser, demo = site.browser, site.api.named('identity', '/projects', 'demo')['id']
+    browser.open('users')
+    browser.press('@users.create')
+    browser.fill(password='one', repeated='one', name='\u00a0space \n')
+    browser.row('space')
+    check(can_log_in(site, 'space', 'one'))
+    user = site.api.named('identity', '/users', 'space')['id']
+    browser.act('space', '@users.edit')
+    browser.fill(project='demo', role='reader')
+    browser.submit()
+    check(roles_on(site, demo, user) == {'reader'})
+    browser.act('space', '@users.edit')
+    browser.fill(description='The role stays.')
+    browser.submit()
+    check(roles_on(site, demo, user) == {'reader'})
+
+    browser.open('projects')
+    browser.press('@projects.create')
+    browser.fill(name='   ')
+    browser.send()
+    browser.find('dialog [name=name]:invalid')
+    browser.cancel()
+    check(site.api.send('POST', 'identity', '/projects', {'project': {'name': '   '}})[0] == 400)
+    check(make(site, 'user', ' by api ')['name'] == 'by api')
+
+
 def groups(site):
     browser, name, user = site.browser, awkward('team'), make(site, 'user', awkward('bob'))
     demo = site.api.named('identity', '/projects', 'demo')['id']
@@ -482,5 +509,5 @@ def own_second_factor(site):
 
 
 if __name__ == '__main__':
-    main([users, groups, projects, project_removal, roles, quotas, flavors, volume_types, image_properties,
-          client_settings, credentials, password, second_factor, own_second_factor], '--no-compute')
+    main([users, default_project_and_blanks, groups, projects, project_removal, roles, quotas, flavors, volume_types,
+          image_properties, client_settings, credentials, password, second_factor, own_second_factor], '--no-compute')

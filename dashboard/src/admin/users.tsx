@@ -4,6 +4,7 @@ import { get } from '../api/client'
 import type { Ec2Credential } from '../api/identity'
 import { link } from '../base/route'
 import { isAdmin, session } from '../base/session'
+import { undoable } from '../base/steps'
 import { t } from '../base/words'
 import { ask } from '../ui/dialog'
 import type { Field } from '../ui/form'
@@ -11,7 +12,7 @@ import { notify } from '../ui/notices'
 import { Button, Head } from '../ui/parts'
 import { type Action, runAll, Table } from '../ui/table'
 import { Detail, Enabled, removeAndLeave } from './detail'
-import { grant, grantNames, Grants } from './grants'
+import { grant, grantAnew, grantNames, Grants } from './grants'
 import { Memberships } from './groups'
 import {
     create,
@@ -40,6 +41,9 @@ const projectField = (initial?: string): Field => ({
     options: optionsOf('project'),
     initial,
 })
+
+const isNewDefault = (user: Labelled<'user'>, project: string): boolean =>
+    !!project && project !== user.default_project_id
 
 function askCreate() {
     ask({
@@ -120,9 +124,13 @@ const actions: Action<Labelled<'user'>>[] = [
                 emailField(user.email),
                 descriptionField(user.description),
                 projectField(user.default_project_id),
+                { ...roleField, when: values => isNewDefault(user, values.project) },
             ],
-            submit: ({ name, email, description, project }) =>
-                update('user', user.id, { name, email, description, default_project_id: project || null }),
+            submit: ({ name, email, description, project, role }) =>
+                undoable(async step => {
+                    if (isNewDefault(user, project)) await grantAnew(step, project, 'user', user.id, role)
+                    await update('user', user.id, { name, email, description, default_project_id: project || null })
+                }),
         }),
     },
     {
