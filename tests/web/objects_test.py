@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
+from browser import NARROW, WIDE
 from harness import Api, awkward, check, main
 from objects_page import Container, share
 from tenant import create, do, follow, only_looks, remove
@@ -605,6 +606,9 @@ def versions(site):
         follow(browser, 'Versions')
         marker = rows(3)[0]
         browser.audit('versions')
+        browser.resize(NARROW)
+        browser.row_says(rows(3)[1], ':')  # Its time.
+        browser.resize(WIDE)
         browser.act(marker, '@versions.undelete')
         site.until('the object', lambda box=box: box.read(name) == b'first')
         follow(browser, 'Settings')
@@ -712,7 +716,7 @@ def moves(site):
     browser.fill(name='taken/')
     browser.send()
     browser.sees('"taken/one.txt" exists already')
-    browser.fill(name='archive/')
+    browser.fill(name='/archive/')
     browser.submit()
     browser.find('.crumbs a', 'archive/')
     check(box.names() == ['a/two.txt', 'archive/one.txt', 'taken/one.txt'])
@@ -720,7 +724,22 @@ def moves(site):
     box.show()
     do(browser, 'a/', '@objects.renameFolder', name='taken/')
     do(browser, 'taken/', '@objects.renameFolder', name='new/')
-    check(box.names() == ['new/a/two.txt', 'new/one.txt', 'one.txt'])
+    do(browser, 'one.txt', '@objects.rename', name='new/a/')
+    create(browser, '@objects.createFolder', name='/made/')
+    check(box.names() == ['made/', 'new/a/one.txt', 'new/a/two.txt', 'new/one.txt'])
+
+
+def bucket_retry(site):
+    browser, taken = site.browser, Container(site, 'taken', X_Storage_Policy='ec-4-2')
+    browser.open('objects')
+    browser.press('@containers.create')
+    browser.fill(name='taken')
+    browser.until('the default policy', lambda: browser.find('dialog select').get_attribute('value') == 'replicated-3')
+    browser.send()
+    browser.sees('taken exists already')
+    browser.fill(name='free', policy='ec-4-2')
+    browser.submit()
+    check(taken.header('X-Storage-Policy') == Container(site, 'free').header('X-Storage-Policy') == 'ec-4-2')
 
 
 def network_cut(site):
@@ -1015,6 +1034,7 @@ if __name__ == '__main__':
             suspended_versions,
             undeleted_folders,
             moves,
+            bucket_retry,
             network_cut,
             link_expiry,
             key_retry,

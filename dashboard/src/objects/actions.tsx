@@ -71,16 +71,17 @@ function leave(store: ObjectStore, name: string, to?: string) {
 const warning = (store: ObjectStore, lost: (values: Values) => Promise<Entry[]>): Pick<Form, 'preview'> =>
     store.versioning === 'suspended' ? { preview: async values => <Losses lost={await lost(values)} /> } : {}
 
-// A slash alone is the top of the bucket.
-const movedInto = (folder: string, { name }: Entry): string =>
-    (folder === '/' ? '' : folder) + name.slice(folderOf(name).length)
-
 // As with mv, a final slash names the folder to move into. A folder moves only into one that exists.
-async function newName(store: ObjectStore, e: Entry, typed: string): Promise<string> {
+async function newName(store: ObjectStore, e: Entry, text: string): Promise<string> {
+    const ownName = e.name.slice(folderOf(e.name).length)
+    if (text === e.name || (e.folder && text + '/' === e.name)) return e.name
+    if (text === '/') return ownName
+    // A first slash means the top of the bucket, unless the old name really has one.
+    const typed = e.name.startsWith('/') ? text : text.replace(/^\//, '')
     if (typed === e.name) return typed
     if (!typed.endsWith('/')) return e.folder ? typed + '/' : typed
-    const isFolder = !e.folder || typed === '/' || (await store.list({ prefix: typed, limit: 1 })).entries.length > 0
-    return isFolder ? movedInto(typed, e) : typed
+    const isFolder = !e.folder || (await store.list({ prefix: typed, limit: 1 })).entries.length > 0
+    return isFolder ? typed + ownName : typed
 }
 
 const rename = (store: ObjectStore, e: Entry): Form => ({

@@ -51,6 +51,16 @@ const nameColumn = (prefix: string): Column<Entry> => ({
 const sizeColumn: Column<Entry> = { word: 'size', value: e => bytes(e.bytes), right: true }
 const versionState = (e: Entry): string =>
     e.folder ? '' : t(e.deleted ? 'deleteMarker' : e.latest ? 'currentVersion' : 'olderVersion')
+// A narrow screen has no column of times, and only the time tells older versions apart.
+const stateOrTime = (e: Entry) =>
+    e.folder || e.deleted || e.latest ? (
+        versionState(e)
+    ) : (
+        <>
+            <span class="minor">{versionState(e)}</span>
+            <span class="version-time">{when(e.modified)}</span>
+        </>
+    )
 const versionKey = (e: Entry): string => `${e.version} ${e.name}`
 
 export function FolderTools({ store, prefix }: Place) {
@@ -66,9 +76,9 @@ export function FolderTools({ store, prefix }: Place) {
                 action="@objects.createFolder"
                 word="createFolder"
                 form={() => ({
-                    fields: [{ name: 'name', word: 'name', required: true }],
+                    fields: [{ name: 'name', word: 'name', required: true, pattern: '.*[^\\/].*' }],
                     submit: async ({ name }) => {
-                        const marker = folderMarker(prefix + name.replace(/\/?$/, '/'))
+                        const marker = folderMarker(prefix + name.replace(/^\/+|\/+$/g, '') + '/')
                         if (await store.head(marker.name).catch(allow(404)))
                             throw new Error(t('objectExists', { name: marker.name }))
                         await store.put(marker.name, marker.data, () => {})
@@ -158,7 +168,7 @@ export function Versions({ store, prefix }: Place) {
                 empty="emptyFolder"
                 columns={[
                     nameColumn(prefix),
-                    { word: 'state', value: versionState },
+                    { word: 'state', value: versionState, show: stateOrTime },
                     { ...sizeColumn, minor: true },
                     { word: 'changed', value: e => when(e.modified), minor: true },
                 ]}

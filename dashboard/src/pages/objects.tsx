@@ -13,7 +13,7 @@ import { Lifecycle, listPolicies } from '../objects/lifecycle'
 import '../objects/objects.css'
 import { Replication } from '../objects/replication'
 import { Settings } from '../objects/settings'
-import { holdsSegments } from '../objects/store'
+import { allow, holdsSegments } from '../objects/store'
 import { accountPath, containerPath, openContainer, swift } from '../objects/swift'
 import { Uploads } from '../objects/uploads'
 import { Trouble } from '../ui/notices'
@@ -30,11 +30,13 @@ export function Objects({ path: [container, tab = 'files', name = ''] }: { path:
 const newContainer = (): Form => ({
     fields: [
         { name: 'name', word: 'name', required: true, pattern: '[^\\/]+' },
-        { name: 'policy', word: 'storagePolicy', kind: 'select', hint: 'storagePolicyHint',
-            options: async () => (await listPolicies()).map(p => ({ value: p.name, text: p.default ? `${p.name} (${t('usual')})` : p.name })) },
+        { name: 'policy', word: 'storagePolicy', kind: 'select', required: true, hint: 'storagePolicyHint',
+            options: async () => (await listPolicies()).sort((a, b) => Number(!!b.default) - Number(!!a.default))
+                .map(p => ({ value: p.name, text: p.default ? `${p.name} (${t('usual')})` : p.name })) },
     ],
     body: ({ name }) => <BucketNameCaution name={name} />,
     submit: async ({ name, policy }) => {
+        if (await swift('HEAD', containerPath(name)).catch(allow(403, 404))) throw new Error(t('objectExists', { name }))
         const { status } = await swift('PUT', containerPath(name), { headers: policy ? { 'X-Storage-Policy': policy } : {} })
         if (status === 202) throw new Error(t('objectExists', { name }))
     },
