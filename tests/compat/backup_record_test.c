@@ -7,6 +7,7 @@
 #include "base/hex.h"
 #include "control/recovery_key.h"
 #include "proxy/block/api/backup_private.h"
+#include "proxy/block/api/backups.h"
 #include "proxy/backup/bucket/bucket_backup.h"
 
 static void record__keeps_its_checks_and_lock(void **state)
@@ -38,6 +39,23 @@ static void record__keeps_its_size_and_presence(void **state)
     assert_int_equal(b->present_at, 3);
     assert_int_equal(b->presence_digest, UINT64_C(0x0807060504030201));
     assert_int_equal(b->damaged_part, 5);
+}
+
+static void empty_disk__differs_from_a_record_without_the_size(void **state)
+{
+    (void)state;
+    Rs__CinderBackup b = RS__CINDER_BACKUP__INIT;
+
+    b.sealed = true;
+    b.size = 2;
+    b.stored_bytes = 300;
+    assert_int_equal(cinder_backup_needed_bytes(&b), 300); /* A full backup of release 0.4, */
+    b.parent_id = "parent";
+    assert_int_equal(cinder_backup_needed_bytes(&b), UINT64_C(2) << 30); /* and an increment. */
+    b.finished_at = 1;
+    assert_int_equal(cinder_backup_needed_bytes(&b), 300);
+    b.needed_bytes = 5000;
+    assert_int_equal(cinder_backup_needed_bytes(&b), 5000);
 }
 
 static void plan__keeps_its_place(void **state)
@@ -142,6 +160,7 @@ int main(void)
         ARENA_CASE(account_and_image__keep_their_fields, ARENA_LIMIT_DEFAULT),
         ARENA_CASE(bucket__keeps_its_account_and_its_successor, ARENA_LIMIT_DEFAULT),
         ARENA_CASE(bucket__keeps_its_verification, ARENA_LIMIT_DEFAULT),
+        cmocka_unit_test(empty_disk__differs_from_a_record_without_the_size),
         cmocka_unit_test(series__keeps_its_key),
         cmocka_unit_test(bucket_series__keep_their_names)};
 

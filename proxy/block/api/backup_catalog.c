@@ -122,6 +122,7 @@ WAITS static int read_manifest(struct page *p, struct entry *e, struct arena *ar
     b->created_at = b->data_timestamp = (int64_t)info.time_us;
     b->object_count = info.objects;
     b->stored_bytes = (int64_t)info.stored_bytes;
+    b->needed_bytes = (int64_t)info.needed_bytes;
     b->encrypted = info.encrypted;
     b->has_document = info.has_document;
     return 0;
@@ -175,6 +176,9 @@ static void revive(Rs__CinderBackup *b, const Rs__CinderBackup *found)
     b->prefix = found->prefix;
     b->object_count = found->object_count;
     b->stored_bytes = found->stored_bytes;
+    b->needed_bytes = found->needed_bytes;
+    b->finished_at =
+        b->created_at; /* The manifest has no such time, and 0 would put 'needed_bytes' in doubt. */
     b->encrypted = found->encrypted;
     b->status = "available";
     b->fail_reason = "";

@@ -235,12 +235,14 @@ int backup_trace_damage(struct cinder *cinder, const Rs__CinderBackup *b, uint32
 
 /* --- What the scheduler needs to know. --- */
 
-/* Releases before 0.5 did not record the figure. */
+/* An empty disk needs no bytes. A record from before release 0.5 has 0 too, but no 'finished_at': the size of the disk
+ * then bounds what an increment needs. */
 uint64_t cinder_backup_needed_bytes(const Rs__CinderBackup *b)
 {
     if (b->needed_bytes)
         return (uint64_t)b->needed_bytes;
-    return b->parent_id[0] ? (uint64_t)b->size << 30 : (uint64_t)b->stored_bytes;
+    bool is_empty = b->sealed && b->finished_at;
+    return b->parent_id[0] && !is_empty ? (uint64_t)b->size << 30 : (uint64_t)b->stored_bytes;
 }
 
 uint64_t backup_verify_step_bytes(const Rs__CinderBackup *b)
