@@ -23,7 +23,7 @@ const struct recovery_kind recovery_schedules = {
     "/backup-schedules",
     "schedule",
     "schedules",
-    {"id", "status", "every", "at", "source_type", "method", "target", "name", "fail_reason"}};
+    {"id", "status", "every", "at", "source_type", "source_name", "method", "target", "name", "fail_reason"}};
 const struct recovery_kind recovery_restores = {
     "/restores",
     "restore",

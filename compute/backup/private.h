@@ -74,6 +74,8 @@ static inline struct calendar schedule_calendar(const Rs__RecoverySchedule *s)
     return (struct calendar){s->interval_s, s->offset_s};
 }
 enum schedule_state { SCHEDULE_OK, SCHEDULE_DISABLED, SCHEDULE_FAILED, SCHEDULE_LATE };
+/* The present name of its server or volume, borrowed from a mirror. NULL: that was deleted. */
+const char *schedule_source_name(const struct recovery *recovery, const Rs__RecoverySchedule *s);
 /* '*ret_why' is borrowed from the mirror. */
 enum schedule_state schedule_state(const struct recovery *recovery, const Rs__RecoverySchedule *s,
                                    const char **ret_why);

@@ -49,8 +49,9 @@ static json_t *schedule_json(struct rest_call *call, const ProtobufCMessage *mes
     calendar_every_text(schedule_calendar(s), every);
     calendar_at_text(schedule_calendar(s), at);
     json_object_update_new(
-        json, json_pack("{s:s, s:s, s:s, s:o, s:o}", "every", every, "at", at, "status", states[state],
-                        "fail_reason", json_text_or_null(why), "next_run_at",
+        json, json_pack("{s:s, s:s, s:s, s:s?, s:o, s:o}", "every", every, "at", at, "status", states[state],
+                        "source_name", schedule_source_name(recovery_of(call), s), "fail_reason",
+                        json_text_or_null(why), "next_run_at",
                         rest_short_time(s->enabled ? (s->last_slot + s->interval_s) * 1000000 : 0)));
     return json;
 }

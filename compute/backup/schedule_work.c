@@ -7,6 +7,7 @@
 #include "base/log_event.h"
 #include "compute/backup/private.h"
 #include "compute/backup/retention.h"
+#include "proto/cinder.pb-c.h"
 #include "proxy/backup/target/keep_until.h"
 #include "proxy/backup/target/state.h"
 
@@ -62,6 +63,22 @@ static bool is_overdue(const Rs__RecoverySchedule *s, int64_t now)
     return now - began > s->interval_s + LATE_S;
 }
 
+const char *schedule_source_name(const struct recovery *recovery, const Rs__RecoverySchedule *s)
+{
+    if (text_is(s->source_type, "server")) {
+        const struct mirror_record *r = mirror_get(&recovery->nova->rest.mirror, SERVER, s->source_id);
+
+        return r && !text_is(SERVER_OF(r)->vm_state, "soft-delete") ? SERVER_OF(r)->name : NULL;
+    }
+    if (text_is(s->source_type, "volume")) {
+        const struct mirror *cinder = &cinder_rest(recovery->nova->options.cinder)->mirror;
+        const struct mirror_record *r = mirror_get(cinder, mirror_kind_of(cinder, "volume/"), s->source_id);
+
+        return r ? MIRROR_MESSAGE(r, Rs__CinderVolume)->name : NULL;
+    }
+    return "";
+}
+
 enum schedule_state schedule_state(const struct recovery *recovery, const Rs__RecoverySchedule *s,
                                    const char **ret_why)
 {
@@ -79,6 +96,12 @@ enum schedule_state schedule_state(const struct recovery *recovery, const Rs__Re
     if (is_overdue(s, now)) {
         *ret_why = point ? "the run before has not finished" : "the run has not begun";
         return SCHEDULE_LATE;
+    }
+    if (schedule_source_name(recovery, s) == NULL) {
+        if (s->protection) /* Protection is about to turn it off. */
+            return SCHEDULE_DISABLED;
+        *ret_why = text_is(s->source_type, "server") ? "The server was deleted." : "The volume was deleted.";
+        return SCHEDULE_FAILED;
     }
     if (s->fail_reason[0] == '\0' && has_lost_newest(recovery, s))
         *ret_why = "The newest recovery point is damaged, or lacks a disk.";

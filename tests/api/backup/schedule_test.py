@@ -101,6 +101,16 @@ def test_points(site):
         check(api.ok(200, 'GET', schedule)['schedule']['status'] == 'failed')
         api.ok(204, 'DELETE', schedule)
         command(api, 'backup', 'delete', point['id'])
+    with report.test('a schedule names its volume, and fails as soon as that is deleted'):
+        doomed = site.volumes.volume(name='ledger')['id']
+        made = answer(api, 'schedule', 'create', '--volume', doomed, '--name', 'n', '--every', '1w', '--keep-last', '1')
+        schedule = '/backup-schedules/' + made['id']
+        check((made['status'], made['source_name']) == ('ok', 'ledger'))
+        check('ledger' in command(api, 'schedule', 'list'))
+        site.volumes.delete('/volumes/' + doomed)
+        now = api.ok(200, 'GET', schedule)['schedule']
+        check((now['status'], now['source_name'], now['fail_reason']) == ('failed', None, 'The volume was deleted.'))
+        api.ok(204, 'DELETE', schedule)
     return volume
 
 
