@@ -51,15 +51,15 @@ static void print_plan(const json_t *plan)
     putchar('\n');
 }
 
-static void print_gap(const json_t *gap)
+static void print_item(const json_t *item, const char *state)
 {
-    printf("%-8s %-7s ", string_of(gap, "error")[0] ? "failed" : "waiting", string_of(gap, "kind"));
-    print_plain(stdout, string_of(gap, "project_name"));
+    printf("%-8s %-7s ", string_of(item, "error")[0] ? "failed" : state, string_of(item, "kind"));
+    print_plain(stdout, string_of(item, "project_name"));
     printf(" / ");
-    print_plain(stdout, string_of(gap, "name"));
-    printf("%s%s%s", string_of(gap, "id")[0] ? "  " : "", string_of(gap, "id"),
-           string_of(gap, "error")[0] ? ": " : "");
-    print_plain(stdout, string_of(gap, "error"));
+    print_plain(stdout, string_of(item, "name"));
+    printf("%s%s%s", string_of(item, "id")[0] ? "  " : "", string_of(item, "id"),
+           string_of(item, "error")[0] ? ": " : "");
+    print_plain(stdout, string_of(item, "error"));
     putchar('\n');
 }
 
@@ -110,7 +110,7 @@ static void print_status(const json_t *status)
     if (flag_of(status, "paused"))
         printf("no backups are made: this cloud is being recovered, or is a rehearsal\n");
     for (size_t i = 0; i < json_array_size(gaps); i++)
-        print_gap(json_array_get(gaps, i));
+        print_item(json_array_get(gaps, i), "waiting");
     json_object_foreach(json_object_get(status, "projects_without_plan"), id, name) {
         printf("project ");
         print_plain(stdout, json_string_value(name));
@@ -272,10 +272,19 @@ static int run_now(int argc, char **argv)
     return status >= 0 ? status : ask_and_wait(&c, "/protection/now", NULL, detach);
 }
 
+static void print_full_status(const json_t *status)
+{
+    const json_t *items = json_object_get(status, "protected_items");
+
+    for (size_t i = 0; i < json_array_size(items); i++)
+        print_item(json_array_get(items, i), "saved");
+    print_status(status);
+}
+
 static int run_status(int argc, char **argv)
 {
-    return client_show("ringstack protect status", "Show the plans, and what is not protected.",
-                       "/protection", print_status, argc, argv);
+    return client_show("ringstack protect status", "Show the plans, what is protected, and what is not.",
+                       "/protection", print_full_status, argc, argv);
 }
 
 static int run_stop(int argc, char **argv)

@@ -865,13 +865,20 @@ static void visit_bucket(struct protection *pr, const Rs__ProtectedBucket *b, st
     visit(ctx, &item);
 }
 
+/* Protection made this container in every project up to release 0.5. While it is empty, it is nobody's data. */
+static bool is_idle_staging(const Rs__ProtectedBucket *b)
+{
+    return slice_is(pb_slice(b->name), STAGING_CONTAINER) && b->n_snapshots &&
+           b->snapshots[0]->objects == 0 && !b->wanted_at && !b->failure[0];
+}
+
 void protection_each_bucket(struct protection *pr, protection_visit visit, void *ctx)
 {
     struct arena arena;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     for (const struct mirror_record *r = pr->mirror.first[PROTECTED_BUCKET]; r; r = r->after) {
-        if (is_covered(pr, PROTECTED_BUCKET_OF(r)) && !PROTECTED_BUCKET_OF(r)->absent)
+        if (is_followed(pr, PROTECTED_BUCKET_OF(r)) && !is_idle_staging(PROTECTED_BUCKET_OF(r)))
             visit_bucket(pr, PROTECTED_BUCKET_OF(r), &arena, visit, ctx);
         arena_reset(&arena);
     }

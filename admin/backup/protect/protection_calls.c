@@ -8,7 +8,7 @@
 #include "compute/backup/retention.h"
 #include "control/recovery_key.h"
 
-enum { GAPS_SHOWN = 1000, DEFAULT_DAILY = 7 };
+enum { GAPS_SHOWN = 1000, SAVED_SHOWN = 1000, DEFAULT_DAILY = 7 };
 
 static const char *const keep_names[KEEP_RULES] = {"keep_last",   "keep_hourly",  "keep_daily",
                                                    "keep_weekly", "keep_monthly", "keep_yearly"};
@@ -25,9 +25,20 @@ static const char *project_name(struct protection *pr, const char *id)
 struct coverage {
     struct protection *pr;
     json_t *gaps;    /* What has no backup, an old one, or a failure. */
+    json_t *saved;   /* The rest. NULL: it is only counted. */
     json_t *outside; /* Keys: the projects that hold data, and that no plan names or covers. */
     json_int_t current, waiting, failed;
 };
+
+static json_t *item_json(struct protection *pr, const struct protected_item *item, int64_t saved_at,
+                         bool working)
+{
+    return json_pack("{s:s, s:s, s:o?, s:s, s:s, s:o?, s:b, s:o?}", "kind", item->kind, "id", item->id,
+                     "name", json_string(item->name), "project_id", item->project, "project_name",
+                     project_name(pr, item->project), "saved_at",
+                     saved_at ? json_integer(saved_at / PROTECTION_SECOND_US) : NULL, "working", working,
+                     "error", json_text_or_null(item->failure));
+}
 
 static void add_item(void *ctx, const struct protected_item *item)
 {
@@ -50,19 +61,15 @@ static void add_item(void *ctx, const struct protected_item *item)
     s->failed += !current && item->failure[0];
     /* Items that only wait must not crowd out the failures, which alerts need. */
     bool has_room = item->failure[0] ? s->failed <= GAPS_SHOWN : json_array_size(s->gaps) < GAPS_SHOWN;
-    if (current || !has_room)
-        return;
-    json_array_append_new(s->gaps,
-                          json_pack("{s:s, s:s, s:o?, s:s, s:s, s:o?, s:b, s:o?}", "kind", item->kind, "id",
-                                    item->id, "name", json_string(item->name), "project_id", item->project,
-                                    "project_name", project_name(pr, item->project), "saved_at",
-                                    saved_at ? json_integer(saved_at / PROTECTION_SECOND_US) : NULL,
-                                    "working", working, "error", json_text_or_null(item->failure)));
+    if (current && s->saved && s->current <= SAVED_SHOWN)
+        json_array_append_new(s->saved, item_json(pr, item, saved_at, working));
+    if (!current && has_room)
+        json_array_append_new(s->gaps, item_json(pr, item, saved_at, working));
 }
 
-static struct coverage coverage(struct protection *pr)
+static struct coverage coverage(struct protection *pr, json_t *saved)
 {
-    struct coverage s = {.pr = pr, .gaps = json_array(), .outside = json_object()};
+    struct coverage s = {.pr = pr, .gaps = json_array(), .saved = saved, .outside = json_object()};
 
     assert(task_loop() == 0);
     if (pr->mirror.first[PLAN]) {
@@ -94,7 +101,7 @@ static json_t *plan_json(struct protection *pr, const Rs__ProtectionPlan *plan)
 
 static int answer_status(struct protection *pr, json_t **ret_answer, struct error *err)
 {
-    struct coverage s = coverage(pr);
+    struct coverage s = coverage(pr, json_array());
     json_t *plans = json_array();
     bool searching = false;
 
@@ -102,10 +109,11 @@ static int answer_status(struct protection *pr, json_t **ret_answer, struct erro
         json_array_append_new(plans, plan_json(pr, PLAN_OF(r)));
         searching |= PLAN_OF(r)->scanned_at != PLAN_OF(r)->requested_at;
     }
-    *ret_answer = json_pack("{s:o, s:b, s:b, s:I, s:I, s:I, s:o, s:o, s:o}", "plans", plans, "paused",
-                            protection_is_paused(pr), "searching", searching, "protected", s.current,
-                            "waiting", s.waiting, "failed", s.failed, "unprotected", s.gaps,
-                            "projects_without_plan", s.outside, "targets", protection_describe_targets(pr));
+    *ret_answer =
+        json_pack("{s:o, s:b, s:b, s:I, s:I, s:I, s:o, s:o, s:o, s:o}", "plans", plans, "paused",
+                  protection_is_paused(pr), "searching", searching, "protected", s.current, "waiting",
+                  s.waiting, "failed", s.failed, "unprotected", s.gaps, "protected_items", s.saved,
+                  "projects_without_plan", s.outside, "targets", protection_describe_targets(pr));
     return *ret_answer ? 0 : error_set(err, -ENOMEM, "no memory");
 }
 
@@ -178,7 +186,7 @@ json_t *protection_troubles(struct cloud *cloud)
                     "keep no data in this cloud, and remove it when the rehearsal is over");
     if (protection_is_paused(pr))
         return troubles;
-    struct coverage s = coverage(pr);
+    struct coverage s = coverage(pr, NULL);
     for (size_t i = 0; i < json_array_size(s.gaps); i++) {
         const json_t *gap = json_array_get(s.gaps, i);
 

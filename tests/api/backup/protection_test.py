@@ -24,7 +24,8 @@ with tempfile.TemporaryDirectory() as safe:
             check(old.call('PUT', service + path, b'its data' if 'of' in path else None)[0] == 201)
         recover = old.add_target(far, safe)
         old.run('protect', 'start', 'far', '--all')
-        old.run('protect', 'now')   # The first backup of a volume has added a container.
+        check(any(line.startswith('saved') and 'demo / from image' in line
+                  for line in old.run('protect', 'status').splitlines()))
         had = shop.picture()
         everything = b''.join(key.encode() + version.body for key, version in vault.current().items())
         check([word for word in (b'secret', b'photos', b'the right one') if word in everything] == [])
