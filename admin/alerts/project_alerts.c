@@ -58,7 +58,7 @@ struct channel {
 
 struct project_alerts {
     struct channel channels[CHANNELS];
-    struct test_count *tests; /* From the first test on. */
+    struct test_count *tests[CHANNELS]; /* From the channel's first test on. */
 };
 
 static const struct {
@@ -337,7 +337,8 @@ void project_alerts_stop(struct cloud *cloud)
         while (c->queues)
             drop_queue(c, c->queues, "waiting alerts are dropped, since the node stops");
     }
-    free(p->tests);
+    for (enum channel_kind kind = 0; kind < CHANNELS; kind++)
+        free(p->tests[kind]);
 }
 
 /* --- Calls. --- */
@@ -447,32 +448,40 @@ int project_alerts_take_test(struct test_count counts[PROJECT_ALERTS_MAX], const
     return 0;
 }
 
-static int take_test(struct cloud *cloud, const char *project, struct error *err)
+static int take_test(struct cloud *cloud, enum channel_kind kind, const char *project, struct error *err)
 {
     struct project_alerts *p = cloud->services->project_alerts;
 
     if (!p)
         return error_set(err, -E_UNAVAILABLE, "the node is stopping");
-    if (!p->tests && !(p->tests = calloc(PROJECT_ALERTS_MAX, sizeof *p->tests)))
+    if (!p->tests[kind] && !(p->tests[kind] = calloc(PROJECT_ALERTS_MAX, sizeof *p->tests[kind])))
         return -ENOMEM;
-    return project_alerts_take_test(p->tests, project, now_s(cloud), err);
+    return project_alerts_take_test(p->tests[kind], project, now_s(cloud), err);
+}
+
+static bool is_tested(enum channel_kind kind, const struct alert_settings *own, const char *only)
+{
+    return is_wanted(kind, own) && (!only[0] || strcmp(only, channel_names[kind]) == 0);
 }
 
 int project_alerts_test(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
-    const char *project = json_text_of(request, "project");
+    const char *project = json_text_of(request, "project"), *only = json_text_of(request, "name");
     struct alert_settings *own = NULL;
     uint64_t revision;
     int rc = read_own(cloud, project, &own, &revision, err);
 
-    if (rc == 0 && (is_wanted(MAIL, own) || is_wanted(WEBHOOK, own)))
-        rc = take_test(cloud, project, err);
+    if (rc == 0 && only[0] && !is_tested(MAIL, own, only) && !is_tested(WEBHOOK, own, only))
+        rc = error_set(err, -ENOENT, "the project has no such destination");
+    for (enum channel_kind kind = 0; rc == 0 && kind < CHANNELS; kind++)
+        if (is_tested(kind, own, only))
+            rc = take_test(cloud, kind, project, err);
     if (rc == 0)
         *ret_answer = json_object();
     for (enum channel_kind kind = 0; rc == 0 && kind < CHANNELS; kind++) {
         struct error why = {0};
 
-        if (!is_wanted(kind, own))
+        if (!is_tested(kind, own, only))
             continue;
         int failure = send_one(cloud, NULL, kind, project, own, &why);
         /* The words of a mail error name the operator's server. */

@@ -262,7 +262,7 @@ const struct admin_call project_calls[] = {
     {ROW("GET", NULL, "/alerts", ACTION_PROJECT_READ, project_alerts_show)},
     {ROW("POST", NULL, "/alerts/set", ACTION_PROJECT_ALERTS, project_alerts_set),
      .members = {M("mail", LIST, 0), M("webhook", TEXT, 0), M("format", TEXT, 0), M("off", FLAG, 0)}},
-    {ROW("POST", NULL, "/alerts/test", ACTION_PROJECT_ALERTS, project_alerts_test)},
+    {ROW("POST", NULL, "/alerts/test", ACTION_PROJECT_ALERTS, project_alerts_test), .members = {M("name", TEXT, 0)}},
     {0},
 };
 /* clang-format on */

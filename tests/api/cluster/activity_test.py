@@ -198,6 +198,8 @@ def test_project_alerts(cloud, admin, demo):
         check(api(demo, '/project/alerts/set', {'webhook': f'http://{origin}/token'})['webhook'] == f'http://{origin}')
         check(not api(demo, '/project/alerts/test', {})['webhook']['sent'] and not calls)
         api(demo, '/project/alerts/test', {}, status=409)
+        api(demo, '/project/alerts/test', {'name': 'webhook'}, status=409)
+        api(demo, '/project/alerts/test', {'name': 'mail'}, status=404)
     with report.test('alerts: only its own project hears of a failed backup'):
         check('HOST:PORT' in on(cloud, 'alerts', 'set', '--project-webhooks', 'host', status=1))
         on(cloud, 'alerts', 'set', '--project-webhooks', origin, '--smtp', mail_server(None), '--plain',
