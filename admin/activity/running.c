@@ -194,6 +194,15 @@ static void add_records(json_t *list, const struct services *s, const struct res
     }
 }
 
+static json_t *rebalance_job(json_int_t left)
+{
+    json_t *job =
+        with_progress(new_job("moving", false), json_sprintf("%lld replicas left in this step", left));
+
+    json_object_set_new(job, "replicas_left", json_integer(left));
+    return job;
+}
+
 static void add_cluster(json_t *list, struct cloud *cloud)
 {
     json_t *report = cloud->services->nova ? nova_hosts_report(cloud->services->nova) : NULL;
@@ -202,10 +211,7 @@ static void add_cluster(json_t *list, struct cloud *cloud)
 
     for (uint32_t i = 0; cloud_ring_at(cloud, i, &named); i++)
         if (named.ring && ring_moving(named.ring))
-            add(list, "rebalance", named.name,
-                with_progress(new_job("moving", false),
-                              json_sprintf("%llu replicas left in this step",
-                                           (unsigned long long)ring_moving(named.ring))));
+            add(list, "rebalance", named.name, rebalance_job((json_int_t)ring_moving(named.ring)));
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         const json_t *host = json_array_get(hosts, i), *drain = json_object_get(host, "drain");
         json_int_t left = json_number_of(drain, "left"), total = json_number_of(drain, "total");

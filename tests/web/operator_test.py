@@ -4,6 +4,7 @@ import csv
 import io
 import re
 import shlex
+import socket
 import subprocess
 
 from harness import Report, awkward, check, run_tests, site_of
@@ -14,6 +15,14 @@ from testkit.targets import endpoint_of
 
 MIB = 1 << 20
 SLOW_S = 240   # For rounds of a rebalance on a busy machine.
+
+# Answers the next request to this path in the place of the cloud.
+ANSWER_ONCE = '''const [path, status, body] = arguments, {fetch} = window
+window.fetch = async (url, options) => {
+    if (!String(url).endsWith(path)) return fetch(url, options)
+    window.fetch = fetch
+    return Response.json(body, {status})
+}'''
 
 
 def status(site):
@@ -164,7 +173,12 @@ def add_and_drain(site):
     browser.fill(node='b', path=site.lab.top)
     browser.send()
     browser.sees('is not empty')
-    browser.fill(path=b.drives[2])
+    browser.js(ANSWER_ONCE, '/drives/add', 200, {'drives': [{'id': 99, 'why': 'it is read-only'}]})
+    browser.submit()
+    browser.sees('was added, but cannot serve: it is read-only')
+    browser.click(None, '.notice.bad button')
+    browser.press('@drives.add')
+    browser.fill(node='b', path=b.drives[2])
     browser.submit()
     browser.sees('11.1% of the data moves')
     browser.cancel()
@@ -175,6 +189,11 @@ def add_and_drain(site):
     browser.submit()
     check(weights(site, number) == {100})
     browser.act(name, '@drives.weight')
+    browser.js(ANSWER_ONCE, '/rings/apply', 503, {'error': 'the store is busy'})
+    browser.fill(weight=70)
+    browser.send()
+    browser.sees('the store is busy')
+    check(weights(site, number) == {100} and not any(ring['draft'] for ring in rings(site.cloud).values()))
     browser.fill(weight=50)
     browser.sees('0% → 6.7%')
     browser.submit()
@@ -204,6 +223,11 @@ def staged_changes(site):
     browser.audit('repair')
     browser.press('@rings.resume')
     site.until('the end of the pause', lambda: not site.api.get('cluster', '/rings')['paused'])
+    job = site.until('a step of the rebalance', lambda: next(
+        (job for job in site.api.get('cluster', '/activity')['running'] if job['action'] == 'rebalance'), None))
+    browser.js(ANSWER_ONCE, '/activity?limit=1', 200, {'running': [job | {'progress': ''}]})   # The step soon ends.
+    browser.open('jobs')
+    browser.row_says(job['subject'], f'{job["replicas_left"]:,} replicas left')
 
 
 def charts(site):
@@ -248,6 +272,30 @@ def alerts(site):
     browser.press('@alerts.testProject')
     site.until("the project's test", lambda: any(call.get('project') == 'admin' for call in calls))
     browser.audit('alerts')
+    site.api.call('POST', 'cluster', '/alerts/set', {'off': True})
+
+
+def hanging_alerts(site):
+    browser = site.browser
+    site.api.call('POST', 'project', '/alerts/set', {'off': True})
+    for owner, action in ('cluster', '@alerts.test'), ('project', '@alerts.testProject'):
+        with socket.create_server(('127.0.0.1', 0)) as silent:
+            origin, sent = f'127.0.0.1:{silent.getsockname()[1]}', len(mails)
+            site.api.call('POST', 'cluster', '/alerts/set', {
+                'smtp': mail_server(None), 'from': 'cloud@example.com', 'plain': True, 'project_webhooks': origin})
+            site.api.call('POST', owner, '/alerts/set', {'mail': ['own@example.com'], 'webhook': f'http://{origin}/'})
+            browser.open('overview')
+            browser.open('alerts')
+            browser.find(f'[data-alerts={owner}] dd', 'http://' + origin)
+            browser.press(action)
+            browser.find(f'[data-alerts={owner}] .results .good', 'The mail went out.')
+            check(len(mails) > sent)
+            if owner == 'cluster':   # The project's webhook may still be within the pause after alerts().
+                browser.find('.results .busy', 'The webhook is being sent.')
+                browser.find(f'[data-action="{action}"]:disabled')
+        browser.find(f'[data-alerts={owner}] .results .bad')
+        browser.find(f'[data-action="{action}"]:enabled')
+        site.api.call('POST', owner, '/alerts/set', {'off': True})
     site.api.call('POST', 'cluster', '/alerts/set', {'off': True})
 
 
@@ -373,8 +421,8 @@ def main():
         with site_of(machines[0], lab.password) as site:
             site.lab, site.machines = lab, machines
             run_tests(report, site, [health, public_address, maintenance, repair_settings, fail_and_replace,
-                                     add_and_drain, staged_changes, charts, alerts, activity, usage, top, targets,
-                                     drive_classes, join, reload_and_lose])
+                                     add_and_drain, staged_changes, charts, alerts, hanging_alerts, activity, usage,
+                                     top, targets, drive_classes, join, reload_and_lose])
     report.exit()
 
 

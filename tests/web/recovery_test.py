@@ -1,7 +1,16 @@
 #!/usr/bin/env tests/python
-"""Schedules, recovery points and restores."""
+"""Schedules, recovery points, restores, and the operator's protection."""
+import re
+import subprocess
+from pathlib import Path
+
+from browser import NARROW, WIDE
 from harness import awkward, check, main
 from tenant import Things, create, do, follow, only_looks, remove
+from testkit.cloud import PROGRAM
+from testkit.fake_s3 import KEYS, FakeS3
+
+MIB = 1 << 20
 
 # Reading a point takes libguestfs, which tests/long/backup/point_files_test.py has. Here a stand-in lists one file.
 ONE_FILE = '''
@@ -15,6 +24,34 @@ ONE_FILE = '''
         HTMLFormElement.prototype.submit = submit
     }
     location.hash += '/sda1/etc'
+'''
+
+# The next change reaches the cloud, but its answer does not come back.
+LOSE_ANSWER = '''
+    const {fetch} = window
+    window.fetch = async (url, options) => {
+        const answer = await fetch(url, options)
+        if (options?.method !== 'POST') return answer
+        window.fetch = fetch
+        throw new TypeError('lost')
+    }
+'''
+
+# Tells the next click that the cloud has no recovery key.
+NO_KEY = '''
+    const {fetch} = window
+    window.fetch = async (url, options) => {
+        if (!String(url).endsWith('/recovery-key') || !window.event) return fetch(url, options)
+        window.fetch = fetch
+        return Response.json({id: null})
+    }
+'''
+
+# The cells of lists whose text is cut off, or lies outside the screen.
+CUT_CELLS = '''
+    return [...document.querySelectorAll('.rows td')]
+        .filter(td => td.scrollWidth > td.clientWidth + 1 || td.closest('.rows').scrollWidth > innerWidth)
+        .map(td => td.innerText)
 '''
 
 
@@ -49,6 +86,7 @@ def schedules(site):
     site.api.call('PUT', 'volume', quota, {'quota_set': {'snapshots': 10}})
     browser.act(name, '@schedules.run')
     browser.row_says(name, 'OK')
+    browser.row_says(name, 'Volume: data')
     check(all_schedules.get(schedule)['succeeded_at'])
 
     remove(browser, name, '@schedules.disable')
@@ -61,6 +99,10 @@ def schedules(site):
     only_looks(browser)
     site.log_in('member')
     browser.open('schedules')
+    site.api.call('DELETE', 'volume', f'/volumes/{volume["id"]}?cascade=true')
+    all_schedules.becomes(schedule, status='failed', source_name=None)
+    browser.row_says(name, 'What it backs up was deleted')
+    check('@schedules.run' not in browser.offered(name))
     remove(browser, name, '@schedules.delete')
     all_schedules.goes(schedule)
 
@@ -79,6 +121,10 @@ def points_and_restores(site):
     browser.audit('restores')
     follow(browser, copy)
     browser.sees(Things(site, 'volume', '/volumes', 'volume').becomes(copy, status='available')['id'])
+    for suggested in 'records-restored', 'records-restored-2':
+        browser.open('recovery-points')
+        do(browser, name, '@points.restore')
+        Things(site, 'volume', '/volumes', 'volume').becomes(suggested, 10, status='available')
     browser.open('recovery-points')
     do(browser, name, '@points.restoreInPlace')
     Records(site, 'compute', '/restores', 'restore').becomes('records', status='completed', in_place=True,
@@ -95,5 +141,128 @@ def points_and_restores(site):
     all_points.goes(point)
 
 
+def key_id(site):
+    return site.api.get('cluster', '/recovery-key')['id']
+
+
+def recovery_key(site):
+    """Neither a lost answer nor a closed dialog leads to backups that nobody can open."""
+    browser, first = site.browser, key_id(site)
+    site.log_in('admin')
+    browser.open('protection')
+    browser.sees(first)
+    browser.js(NO_KEY)
+    browser.press('@protection.start')
+    browser.find('dialog h2', 'Create the recovery key')
+    browser.refused('has a recovery key already')
+    check(key_id(site) == first)
+    browser.press('@protection.replaceKey')
+    browser.js(LOSE_ANSWER)
+    browser.refused('')
+    for saves in False, True:
+        browser.press('@protection.start')
+        browser.sees('was not confirmed as saved')
+        browser.submit()
+        key = browser.find('dialog .copy code').text
+        if not saves:
+            browser.cancel()
+    browser.press('@protection.saveKey')
+    path = Path(site.cloud.data, 'recovery-key')
+    path.write_bytes(site.downloaded('ringstack-recovery-key'))
+    subprocess.run([PROGRAM, 'cluster', 'recovery-key', 'check', path, '--data', site.cloud.data], check=True,
+                   capture_output=True)
+    browser.fill(typed=key[-5:])
+    browser.submit()
+    browser.find('dialog [name=target]')
+    browser.cancel()
+    kept = browser.js('return JSON.stringify([localStorage, sessionStorage, location.href])')
+    check(key_id(site) != first and key not in kept + site.cloud.log() + str(site.api.get('cluster', '/activity')))
+
+
+def protect_with_defaults(site):
+    browser, far, swift = site.browser, FakeS3(), site.cloud.client().login()
+
+    def target():
+        return site.api.get('cluster', '/targets')['targets'][0]
+
+    def settled():
+        status = site.api.get('cluster', '/protection')
+        return not status['searching'] and not status['unprotected'] and status
+
+    far.make('vault')
+    for name in 'empty one', 'empty two':
+        new_volume(site, name)
+    swift.call('PUT', '/media')
+    check(swift.call('PUT', '/media/film', bytes(96 * MIB))[0] == 201)
+    site.log_in('admin')
+    browser.open('targets')
+    browser.press('@targets.add')
+    browser.fill(name='far', endpoint=far.url.replace('http', 'https'), access_key=KEYS['access'],
+                 secret_key=KEYS['secret'], bucket='vault', ca='no certificate')
+    browser.send()
+    browser.find('dialog .trouble')
+    browser.fill(endpoint=far.url)   # This hides the certificate, which must not be sent again.
+    browser.submit()
+
+    browser.open('protection')
+    browser.press('@protection.start')
+    browser.sees('allows all projects to use the target')
+    browser.fill(every='often')
+    browser.send()
+    browser.sees('5m to 52w')
+    check(not target()['all_projects'], 'a refused plan has opened the target')
+    browser.fill(every='', all=False, project='admin')
+    browser.submit()
+    check(not target()['all_projects'] and [one['name'] for one in target()['projects']] == ['admin'], target())
+    check([plan['project_name'] for plan in site.until('the first backups', settled)['plans']] == ['admin'])
+    check(swift.call('HEAD', '/volumebackups')[0] == 404)
+    swift.call('PUT', '/volumebackups')   # As release 0.5 left it.
+    create(browser, '@protection.start')
+    status = site.until('the second backups', settled)
+    check(target()['all_projects'] and 96 * MIB <= status['targets'][0]['recovery_bytes'] < 96.5 * MIB, status)
+    names = {item['name'] for item in status['protected_items']}
+    check({'empty one', 'empty two', 'media'} <= names and 'volumebackups' not in names, names)
+    check(status['protected'] == len(status['protected_items']))
+    browser.row_says('far', '96 MiB')
+    browser.row_says('media', 'Bucket')
+    browser.row_says('empty two', 'Volume')
+    browser.audit('protection')
+    browser.open('backups')
+    browser.press('@backups.import')
+    browser.fill(key=Path(site.cloud.data, 'recovery-key').read_text().strip(), project='demo')
+    browser.send()
+    browser.sees('already has the backup in another project')
+    browser.fill(project='admin')
+    browser.submit()
+    browser.open('all-backups')
+    browser.row_says('volumebackups', 'holds volume backups')
+    site.log_in('member')
+    browser.open('schedules')
+    browser.row_says('empty one', 'set by the operator')
+    check(browser.offered('empty one') == {'@schedules.run'})
+
+
+def narrow_korean(site):
+    """Takes what protect_with_defaults() has made."""
+    browser, time = site.browser, r'\d+:\d\d'
+    site.log_in('admin')
+    browser.choose(browser.find('[data-action="@frame.language"]'), '한국어')
+    browser.resize(NARROW)
+    try:
+        for page, wanted in (('activity', '했습니다\n.*' + time), ('recovery-points', time), ('all-backups', '버킷'),
+                             ('backups', '증분'), ('schedules', '볼륨: empty one'), ('protection', 'media\n버킷')):
+            browser.js('location.hash = arguments[0]', '#/' + page)
+            browser.find(f'a[href="#/{page}"][aria-current]' if page != 'activity' else '.sentence')
+            browser.until(wanted, lambda wanted=wanted: re.search(wanted, browser.js(
+                'return [...document.querySelectorAll(".rows td")].map(td => td.innerText).join("\\n")')))
+            browser.picture('korean-' + page)
+            check(not browser.js(CUT_CELLS), (page, browser.js(CUT_CELLS)))
+    finally:
+        browser.resize(WIDE)
+        browser.js('localStorage.removeItem("language")')
+        site.log_out()
+
+
 if __name__ == '__main__':
-    main([schedules, points_and_restores], '--no-compute', role='member')
+    main([schedules, points_and_restores, recovery_key, protect_with_defaults, narrow_korean],
+         '--no-compute', role='member')

@@ -2,11 +2,12 @@
 import { projectNames } from '../admin/identity'
 import type { Job } from '../api/activity'
 import { call, get } from '../api/client'
-import { bytes } from '../base/format'
+import { bytes, number } from '../base/format'
 import { useLive } from '../base/live'
 import { isAdmin, mayChange } from '../base/session'
 import { known, t, type Word } from '../base/words'
 import { change } from '../operator/cluster'
+import { withBeneath } from '../pages/narrow'
 import { Head, State } from '../ui/parts'
 import { type Action, type Column, Table } from '../ui/table'
 import { getActivity } from './find'
@@ -84,8 +85,19 @@ function progressOf(job: Job) {
                 {job.percent}%<progress value={job.percent} max={100} aria-label={t('progress')} />
             </>
         )
-    return job.progress === job.state ? bytes(job.bytes) : job.progress
+    return job.replicas_left === undefined ? (
+        bytes(job.bytes)
+    ) : (
+        <span class="sentence">{t('jobs.replicasLeft', { count: number(job.replicas_left) })}</span>
+    )
 }
+
+const kindColumn: Column<Job> = {
+    word: 'kind',
+    value: job => (kinds[job.action] ? t(kinds[job.action].word) : job.action),
+    minor: true,
+}
+const reasonColumn: Column<Job> = { word: 'jobs.reason', value: job => job.reason, wide: true, minor: true }
 
 export function Jobs() {
     const live = useLive(
@@ -111,12 +123,8 @@ export function Jobs() {
                 actions={[cancel]}
                 empty="jobs.none"
                 columns={[
-                    { word: 'name', value: nameOf, wide: true },
-                    {
-                        word: 'kind',
-                        value: job => (kinds[job.action] ? t(kinds[job.action].word) : job.action),
-                        minor: true,
-                    },
+                    withBeneath({ word: 'name', value: nameOf, wide: true }, kindColumn, reasonColumn),
+                    kindColumn,
                     ...(isAdmin() ? [project] : []),
                     {
                         word: 'state',
@@ -124,7 +132,7 @@ export function Jobs() {
                         show: job => <State state={job.state} task={job.state} />,
                     },
                     { word: 'progress', value: job => job.percent, show: progressOf },
-                    { word: 'jobs.reason', value: job => job.reason, wide: true },
+                    reasonColumn,
                 ]}
             />
         </>

@@ -5,6 +5,7 @@ import { usePaged } from '../base/paged'
 import { link } from '../base/route'
 import { isAdmin, session } from '../base/session'
 import { language, t } from '../base/words'
+import { withBeneath } from '../pages/narrow'
 import { tell } from '../ui/dialog'
 import { Facts, Head } from '../ui/parts'
 import { type Column, Table } from '../ui/table'
@@ -38,18 +39,21 @@ const showDetails = (e: Entry) =>
         />,
     )
 
+const timeColumn: Column<Entry> = { word: 'time', value: timeOf, minor: true }
+const sentenceColumn: Column<Entry> = {
+    word: 'activity.what',
+    value: sentenceOf,
+    show: e => (
+        <span class="sentence" title={sentenceOf(e)}>
+            {sentenceOf(e)}
+        </span>
+    ),
+    wide: true,
+}
+
 const columns = (): Column<Entry>[] => [
-    { word: 'time', value: timeOf, minor: true },
-    {
-        word: 'activity.what',
-        value: sentenceOf,
-        show: e => (
-            <span class="sentence" title={sentenceOf(e)}>
-                {sentenceOf(e)}
-            </span>
-        ),
-        wide: true,
-    },
+    timeColumn,
+    withBeneath(sentenceColumn, timeColumn),
     { word: 'result', value: resultOf, show: e => <Result {...e} /> },
     ...(isAdmin() ? [{ word: 'project' as const, value: (e: Entry) => e.project ?? e.project_id, minor: true }] : []),
     { word: 'address', value: e => e.address, minor: true },

@@ -29,6 +29,7 @@ export interface Job {
     percent?: number
     reason?: string
     bytes?: number
+    replicas_left?: number
     cancellable: boolean
 }
 

@@ -20,6 +20,8 @@ export interface RecoveryPoint extends Saved {
 
 export type Keep = `keep_${'last' | 'hourly' | 'daily' | 'weekly' | 'monthly' | 'yearly'}`
 export interface Schedule extends Saved, Record<Keep, number> {
+    source_name: string | null // null: the source was deleted.
+    protection: boolean
     every: string
     at: string
     enabled: boolean

@@ -186,7 +186,8 @@ function addQuestion(status: Status): Question {
             const {
                 drives: [drive],
             } = await change<{ drives: { id: number; why?: string }[] }>('/drives/add', { node: Number(node), path })
-            if (drive.why) throw new Error(drive.why)
+            // The drive is registered by now, so another attempt in this form would add a second one.
+            if (drive.why) return notify(t('ops.addedNotServing', { path, why: drive.why }), true)
             const request: RingChange = { action: 'add', devices: [drive.id] }
             const question = ringQuestion(
                 'ops.fill',

@@ -1,5 +1,6 @@
 // operator/preview.tsx - a change of the rings: what it moves, and making it.
 import { bytes, number } from '../base/format'
+import { undoable } from '../base/steps'
 import { t } from '../base/words'
 import {
     bytesPerReplica,
@@ -164,7 +165,14 @@ export async function replacementPreview(id: number) {
     )
 }
 
+// A change that stayed staged would be applied with the next one. Somebody else's staged changes are never discarded.
 export async function applyChange(request: RingChange) {
-    await change('/rings/change', request)
-    await change('/rings/apply')
+    const staged = (await getRings()).rings.some(ring => ring.draft)
+    await undoable(async step => {
+        await step(
+            () => change('/rings/change', request),
+            async () => staged || change('/rings/discard'),
+        )
+        await change('/rings/apply')
+    })
 }

@@ -4,19 +4,22 @@ import { get } from '../api/client'
 import type { Keep, SourceType } from '../api/recovery'
 import { bytes, number, when } from '../base/format'
 import { useLive } from '../base/live'
+import { undoable } from '../base/steps'
 import { language, t } from '../base/words'
-import { kindWords } from '../pages/recovery'
+import { withBeneath } from '../pages/narrow'
+import { holdsVolumeBackups, kindWords } from '../pages/recovery'
 import { keepRules } from '../pages/schedules'
 import { ask, type Question } from '../ui/dialog'
 import type { Field, Values } from '../ui/form'
 import { List } from '../ui/list'
-import { perform, Trouble } from '../ui/notices'
+import { complain, perform, Trouble } from '../ui/notices'
 import { Button, Facts, Head } from '../ui/parts'
-import type { Action } from '../ui/table'
+import type { Action, Column } from '../ui/table'
 import { change, durationText } from './cluster'
-import { listTargets } from './targets'
+import { askKey, getKeyId, isUnsaved } from './recovery-key'
+import { listTargets, type Target } from './targets'
 
-const GAPS_SHOWN = 1000 // As in admin/backup/protect/protection_calls.c.
+const ITEMS_SHOWN = 1000 // As in admin/backup/protect/protection_calls.c.
 
 interface Plan extends Partial<Record<Keep, number>> {
     project_id: string | null // null: all projects.
@@ -26,8 +29,8 @@ interface Plan extends Partial<Record<Keep, number>> {
     at?: string
 }
 
-interface Gap {
-    kind: SourceType
+interface Item {
+    kind: SourceType | 'buckets'
     id: string
     name: string | null
     project_id: string
@@ -52,7 +55,8 @@ interface Status {
     protected: number
     waiting: number
     failed: number
-    unprotected: Gap[]
+    unprotected: Item[]
+    protected_items: Item[]
     projects_without_plan: Record<string, string>
     targets: Pace[]
 }
@@ -94,14 +98,37 @@ const settingFields = (plan?: Plan): Field[] => [
     })),
 ]
 
+const isClosedTo = (project: string | null, target: Target): boolean =>
+    !target.all_projects && !target.projects.some(({ id }) => id === project)
+
+// Protection needs a target that is open to its projects. The form says so before start() opens the target.
+function Opening({ project, name }: { project: string | null; name: string }) {
+    const target = useLive('targets', listTargets).data?.find(x => x.name === name)
+    if (!target || !isClosedTo(project, target)) return null
+    return <p class="caution">{t(project === null ? 'protect.opensToAll' : 'protect.opensToOne', { name })}</p>
+}
+
 // An empty field is not sent, so that no default shortens a retention that is in force.
-function start(project: string | null, values: Values) {
+async function start(project: string | null, values: Values) {
     const given = settingFields().filter(({ name }) => (values[name] ?? '') !== '')
-    return change('/protection/start', {
-        ...scopeOf(project),
-        ...Object.fromEntries(given.map(({ name }) => [name, values[name]])),
+    const target = (await listTargets()).find(x => x.name === values.target)
+    await undoable(async step => {
+        if (target && isClosedTo(project, target)) {
+            const projects = target.projects.map(({ id }) => id)
+            const allow = (who: object) => change('/targets/set', { name: target.name, ...who })
+            await step(
+                () => allow(project ? { projects: [...projects, project] } : { all_projects: true }),
+                () => allow({ projects }),
+            )
+        }
+        await change('/protection/start', {
+            ...scopeOf(project),
+            ...Object.fromEntries(given.map(({ name }) => [name, values[name]])),
+        })
     })
 }
+
+const chosenProject = (v: Values): string | null => (v.all ? null : String(v.project))
 
 const askStart = () =>
     ask({
@@ -113,8 +140,16 @@ const askStart = () =>
             { ...projectField, when: v => !v.all },
             ...settingFields(),
         ],
-        submit: v => start(v.all ? null : String(v.project), v),
+        body: v => <Opening project={chosenProject(v)} name={v.target} />,
+        submit: v => start(chosenProject(v), v),
     })
+
+// Nothing is protected with a key that nobody has. The cloud refuses to replace the key once protection is in use.
+async function askKeyThenStart(inUse: boolean) {
+    const id = await getKeyId()
+    if (!id || (!inUse && isUnsaved(id))) askKey(id, askStart)
+    else askStart()
+}
 
 const askStop = () =>
     ask({
@@ -126,7 +161,7 @@ const askStop = () =>
             { name: 'all', word: 'allProjects', kind: 'check' },
             { ...projectField, when: v => !v.all },
         ],
-        submit: v => change('/protection/stop', scopeOf(v.all ? null : String(v.project))),
+        submit: v => change('/protection/stop', scopeOf(chosenProject(v))),
     })
 
 const edit: Action<Plan> = {
@@ -137,6 +172,7 @@ const edit: Action<Plan> = {
         text: t('protect.startText'),
         button: 'save',
         fields: settingFields(plan),
+        body: v => <Opening project={plan.project_id} name={v.target} />,
         submit: v => start(plan.project_id, v),
     }),
 }
@@ -174,32 +210,53 @@ function Plans({ status }: { status: Status }) {
     )
 }
 
+const itemId = (item: Item): string => [item.project_id, item.kind, item.id, item.name].join(' ')
+const itemName = (item: Item): string => item.name || item.id || t('all')
+
+function kindText({ kind, name }: Item): string {
+    if (holdsVolumeBackups(kind, name)) return t('saved.volumeBucket')
+    return t(kind === 'buckets' ? 'buckets' : kindWords[kind])
+}
+
+const itemDetails: Column<Item>[] = [
+    { word: 'kind', value: kindText, minor: true },
+    { word: 'project', value: item => item.project_name, minor: true },
+    {
+        word: 'saved.newest',
+        value: item => item.saved_at && when(new Date(item.saved_at * 1000).toISOString()),
+        minor: true,
+    },
+]
+const itemColumns = [withBeneath({ word: 'name', value: itemName }, ...itemDetails), ...itemDetails]
+
 function Gaps({ status: { unprotected, searching } }: { status: Status }) {
-    const title = (gap: Gap) => gap.name || gap.id || t('all')
-    const cause = (gap: Gap) => gap.error ?? t(gap.working ? 'protect.waiting' : 'protect.notBegun')
+    const cause = (gap: Item) => gap.error ?? t(gap.working ? 'protect.waiting' : 'protect.notBegun')
     return (
         <List
             word="protect.gaps"
-            about={unprotected.length >= GAPS_SHOWN && t('jobs.cut', { count: unprotected.length })}
+            about={unprotected.length >= ITEMS_SHOWN && t('jobs.cut', { count: unprotected.length })}
             rows={[...unprotected].sort((a, b) => Number(!a.error) - Number(!b.error))}
-            id={gap => [gap.project_id, gap.kind, gap.id, gap.name].join(' ')}
-            title={title}
+            id={itemId}
+            title={itemName}
             empty={searching ? 'loading' : 'protect.noGaps'}
             columns={[
-                { word: 'name', value: title },
-                {
-                    word: 'kind',
-                    value: gap => (gap.kind in kindWords ? t(kindWords[gap.kind]) : gap.kind),
-                    minor: true,
-                },
-                { word: 'project', value: gap => gap.project_name, minor: true },
-                {
-                    word: 'saved.newest',
-                    value: gap => gap.saved_at && when(new Date(gap.saved_at * 1000).toISOString()),
-                    minor: true,
-                },
+                ...itemColumns,
                 { word: 'state', value: cause, show: gap => <div class="wrapped">{cause(gap)}</div>, wide: true },
             ]}
+        />
+    )
+}
+
+function Protected({ status: { protected: count, protected_items: items } }: { status: Status }) {
+    const order = (item: Item) => `${item.project_name} ${itemName(item)}`
+    return (
+        <List
+            word="protect.protected"
+            about={items.length >= ITEMS_SHOWN && count > items.length && t('jobs.cut', { count: items.length })}
+            rows={items.toSorted((a, b) => order(a).localeCompare(order(b)))}
+            id={itemId}
+            title={itemName}
+            columns={itemColumns}
         />
     )
 }
@@ -236,6 +293,7 @@ export function Protection() {
         signal => get<Status>('cluster', '/protection', signal),
         s => s.searching || s.waiting > 0,
     )
+    const keyId = useLive('recovery key', getKeyId).data
     const inUse = !!status?.plans.length
     const backUp = () => perform(() => change('/protection/now'), t('protect.begun'))
     return (
@@ -243,9 +301,23 @@ export function Protection() {
             <Head title={t('protect.page')}>
                 {inUse && <Button action="@protection.now" word="protect.now" onClick={backUp} />}
                 {inUse && <Button action="@protection.stop" word="protect.stop" onClick={askStop} />}
-                <Button action="@protection.start" word="protect.start" create onClick={askStart} />
+                {status && !inUse && keyId && (
+                    <Button action="@protection.replaceKey" word="protect.keyReplace" onClick={() => askKey(keyId)} />
+                )}
+                <Button
+                    action="@protection.start"
+                    word="protect.start"
+                    create
+                    disabled={!status}
+                    onClick={() => askKeyThenStart(inUse).catch(complain)}
+                />
             </Head>
             <Trouble error={error} />
+            {keyId && (
+                <p class="note">
+                    {t('protect.keyText', { id: keyId })} {!inUse && t('protect.keyLostText')}
+                </p>
+            )}
             {status?.paused && <p class="caution">{t('protect.paused')}</p>}
             {status?.targets.map(pace => (
                 <PaceWarning key={pace.name} pace={pace} />
@@ -262,6 +334,7 @@ export function Protection() {
             {status && <Plans status={status} />}
             {inUse && <Gaps status={status} />}
             {inUse && <Estimates status={status} />}
+            {inUse && <Protected status={status} />}
         </>
     )
 }

@@ -13,7 +13,7 @@ import { change } from './cluster'
 
 const MIB = 1024 ** 2
 
-interface Target {
+export interface Target {
     name: string
     endpoint: string
     region: string
@@ -28,6 +28,8 @@ interface Target {
 
 export const listTargets = async (signal?: AbortSignal): Promise<Target[]> =>
     (await get<{ targets: Target[] }>('cluster', '/targets', signal)).targets
+
+const usesTls = (values: Values): boolean => /^\s*https:/i.test(values.endpoint)
 
 function fieldsOf(target?: Target): Field[] {
     const isS3 = () => !target?.realm
@@ -50,7 +52,7 @@ function fieldsOf(target?: Target): Field[] {
             word: 'targets.ca',
             kind: 'area',
             hint: 'targets.caHint',
-            when: values => /^https:/i.test(values.endpoint),
+            when: usesTls,
         },
         {
             name: 'limit',
@@ -85,7 +87,7 @@ const requestOf = (v: Values, target?: Target): object => ({
     all_projects: v.all_projects,
     projects: v.all_projects ? [] : v.projects,
     ...(v.secret_key && { secret_key: v.secret_key.trim() }),
-    ...(v.ca && { ca: v.ca }),
+    ...(v.ca && usesTls(v) && { ca: v.ca }),
     ...(v.limit !== limitShown(target) && { bytes_per_s: (v.limit ?? 0) * MIB }),
 })
 

@@ -2,7 +2,7 @@
 import { get } from '../api/client'
 import { bytes, number } from '../base/format'
 import { useLive } from '../base/live'
-import { t, type Word } from '../base/words'
+import { isWord, t, type Word } from '../base/words'
 import { List } from '../ui/list'
 import { Trouble } from '../ui/notices'
 import { Head } from '../ui/parts'
@@ -50,6 +50,12 @@ const perSecond = (rate: number): string => `${bytes(Math.round(rate))}/s`
 const milliseconds = (us?: number): string => (us === undefined ? '-' : `${number(us / 1000, 2)} ms`)
 const nodeName = (node: NodeLoad): string => node.name || String(node.id)
 
+// The name of a class of traffic, or of a job.
+function flowName({ name }: Named): string {
+    const word = `flow.${name}`
+    return isWord(word) ? t(word) : (name ?? t('ops.topUnknown'))
+}
+
 function userName(user: Named): string {
     const name = user.name ?? user.id ?? t('ops.topUnknown')
     const own = user.server_id ? t('ops.topServerDisk', { name }) : name
@@ -65,7 +71,7 @@ const rateColumns: Column<Rates>[] = [
 ]
 
 const waitColumns: Column<ClassLoad>[] = [
-    { word: 'ops.topClass', wide: true, value: row => row.name },
+    { word: 'ops.topClass', wide: true, value: flowName },
     { word: 'ops.topDriveMean', right: true, minor: true, value: row => milliseconds(row.drive_wait?.mean_us) },
     { word: 'ops.topDriveP99', right: true, value: row => milliseconds(row.drive_wait?.p99_us) },
     { word: 'ops.topLinkMean', right: true, minor: true, value: row => milliseconds(row.link_wait?.mean_us) },
@@ -134,7 +140,12 @@ function Lists({ report }: { report: Report }) {
                 columns={waitColumns}
             />
             {lists.map(([word, rows]) => (
-                <RateList key={word} word={word} rows={rows.slice(0, ROWS_SHOWN)} name={userName} />
+                <RateList
+                    key={word}
+                    word={word}
+                    rows={rows.slice(0, ROWS_SHOWN)}
+                    name={rows === report.jobs ? flowName : userName}
+                />
             ))}
             <MoveList rows={report.sharding ?? []} />
             <RateList word="ops.machines" rows={nodes('counted')} name={nodeName} />

@@ -16,10 +16,12 @@ const levels: Record<Level, [Word, string]> = {
 const DRIVES = ['drives', 'ops.drives'] as const,
     MACHINES = ['machines', 'ops.machines'] as const,
     REPAIR = ['repair', 'ops.repairPage'] as const,
-    PROTECTION = ['protection', 'protect.page'] as const
+    PROTECTION = ['protection', 'protect.page'] as const,
+    TARGETS = ['targets', 'targets.page'] as const
 
 // The server words causes and fixes in English. This adds a title in the user's language, and the page that has the remedy.
-const checks: Record<string, [Word, (readonly [string, Word])?]> = {
+// A third word replaces a fix that names a command for what that page does.
+const checks: Record<string, [Word, (readonly [string, Word])?, Word?]> = {
     starting: ['ops.check.starting', MACHINES],
     control_store_down: ['ops.check.controlStoreDown', MACHINES],
     probe_failing: ['ops.check.probeFailing', MACHINES],
@@ -59,7 +61,7 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     etcd_quota: ['ops.check.etcdQuota'],
     scrub_overdue: ['ops.check.scrubOverdue'],
     backup_overdue: ['ops.check.backupOverdue'],
-    recovery_key_missing: ['ops.check.recoveryKeyMissing'],
+    recovery_key_missing: ['ops.check.recoveryKeyMissing', PROTECTION, 'protect.keyFix'],
     control_backup_failing: ['ops.check.controlBackupFailing'],
     restore_report: ['ops.check.restoreReport'],
     rings_behind: ['ops.check.ringsBehind'],
@@ -70,15 +72,15 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     backup_unverified: ['ops.check.backupUnverified'],
     backup_unlocked: ['ops.check.backupUnlocked'],
     target_not_owned: ['ops.check.targetNotOwned'],
-    target_unsafe: ['ops.check.targetUnsafe'],
+    target_unsafe: ['ops.check.targetUnsafe', TARGETS],
     backups_unknown: ['ops.check.backupsUnknown'],
     backups_behind: ['ops.check.backupsBehind', PROTECTION],
     restore_blocked: ['ops.check.restoreBlocked'],
     backups_erased: ['ops.check.backupsErased'],
     schedule_failed: ['ops.check.scheduleFailed'],
     schedule_late: ['ops.check.scheduleLate'],
-    unprotected: ['ops.check.unprotected', PROTECTION],
-    alerts_failing: ['ops.check.alertsFailing'],
+    unprotected: ['ops.check.unprotected', PROTECTION, 'protect.gapFix'],
+    alerts_failing: ['ops.check.alertsFailing', ['alerts', 'alerts.page']],
     policy_file: ['ops.check.policyFile'],
     policy_keys: ['ops.check.policyKeys'],
     replicas_uncompared: ['ops.check.replicasUncompared'],
@@ -113,7 +115,7 @@ export function Findings({ health }: { health: Health }) {
         <ul class="findings">
             {names.map(name => {
                 const found = health.checks.filter(check => check.name === name),
-                    page = checks[name]?.[1]
+                    [, page, fix] = checks[name] ?? []
                 return (
                     <li key={name}>
                         <b>
@@ -126,13 +128,20 @@ export function Findings({ health }: { health: Health }) {
                                     {placeOf(check.node)}
                                     <span lang="en">{check.cause}</span>
                                 </div>
-                                {check.fix !== found[i + 1]?.fix && (
+                                {!fix && check.fix !== found[i + 1]?.fix && (
                                     <small>
                                         {t('ops.fix')} <span lang="en">{check.fix}</span>
                                     </small>
                                 )}
                             </div>
                         ))}
+                        {fix && (
+                            <div>
+                                <small>
+                                    {t('ops.fix')} {t(fix)}
+                                </small>
+                            </div>
+                        )}
                         {health.unlisted?.[name] && <div>+{health.unlisted[name]}</div>}
                     </li>
                 )

@@ -1,12 +1,14 @@
 // pages/alerts.tsx - where alerts go: the project's, and for an admin the cluster's.
 import type { ComponentChildren } from 'preact'
+import { useState } from 'preact/hooks'
 import { call, get } from '../api/client'
-import { useLive } from '../base/live'
+import { changed, useLive } from '../base/live'
+import type { ActionId } from '../base/page'
 import { isAdmin, mayChange } from '../base/session'
 import { t, type Word } from '../base/words'
 import { ask } from '../ui/dialog'
 import type { Field, Values } from '../ui/form'
-import { notify, perform, Trouble } from '../ui/notices'
+import { Trouble } from '../ui/notices'
 import { Button, Facts, Head } from '../ui/parts'
 
 type Owner = 'cluster' | 'project'
@@ -193,32 +195,69 @@ const editProject = (s: Settings) =>
         submit: v => call('project', 'POST', '/alerts/set', destinationsOf(v)),
     })
 
-const nameOf = (name: string): string =>
-    ['mail', 'webhook', 'heartbeat'].includes(name) ? name : t('alerts.named', { name })
+const basics = { mail: 'alerts.theMail', webhook: 'alerts.theWebhook', heartbeat: 'alerts.theHeartbeat' } as const
+const isBasic = (name: string): name is keyof typeof basics => Object.hasOwn(basics, name)
+const nameOf = (name: string): string => (isBasic(name) ? t(basics[name]) : t('alerts.named', { name }))
 
-const test = (owner: Owner) =>
-    perform(async () => {
-        const results = await call<Record<string, { sent: boolean; error: string }>>(owner, 'POST', '/alerts/test', {})
-        for (const [channel, { sent, error }] of Object.entries(results))
-            notify(t(sent ? 'alerts.sent' : 'alerts.notSent', { channel: nameOf(channel), error }), !sent)
-    })
+const namesOf = (s: Settings): string[] => [
+    ...Object.keys(basics).filter(name => isBasic(name) && s[name]),
+    ...(s.destinations ?? []).map(d => d.name),
+]
+const isOn = (s: Settings): boolean => namesOf(s).length > 0
 
-const isOn = (s: Settings): boolean => !!(s.mail ?? s.webhook ?? s.heartbeat ?? s.destinations?.length)
+type Result = { sent: boolean; error?: string }
+
+// Each destination has a request of its own, so that one that hangs holds up no other's result.
+function useTest(owner: Owner) {
+    const [results, setResults] = useState(new Map<string, Result | undefined>())
+    const send = async (name: string) => {
+        const result = await call<Record<string, Result>>(owner, 'POST', '/alerts/test', { name }).then(
+            answer => answer[name],
+            (error: Error) => ({ sent: false, error: error.message }),
+        )
+        setResults(before => new Map(before).set(name, result))
+        changed()
+    }
+    const start = (s: Settings) => {
+        setResults(new Map(namesOf(s).map(name => [name, undefined])))
+        for (const name of namesOf(s)) void send(name)
+    }
+    return { results, start, busy: [...results.values()].includes(undefined) }
+}
+
+function Outcome({ name, result }: { name: string; result?: Result }) {
+    const channel = nameOf(name)
+    if (!result) return <span class="state busy">{t('alerts.sending', { channel })}</span>
+    if (result.sent) return <span class="state good">{t('alerts.sent', { channel })}</span>
+    return <span class="state bad">{t('alerts.notSent', { channel, error: result.error ?? '' })}</span>
+}
 
 interface SectionProps {
     owner: Owner
     word: Word
     about: Word
+    testAction: ActionId
     tools: (settings: Settings) => ComponentChildren
 }
 
-function Section({ owner, word, about, tools }: SectionProps) {
+function Section({ owner, word, about, testAction, tools }: SectionProps) {
+    const test = useTest(owner)
     const { data: s, error } = useLive<Settings>(`alerts ${owner}`, signal => get(owner, '/alerts', signal))
     return (
         <section class="list" data-alerts={owner}>
             <div class="bar">
                 <h2>{t(word)}</h2>
-                <div class="tools">{s && mayChange() && tools(s)}</div>
+                {s && mayChange() && (
+                    <div class="tools">
+                        <Button
+                            action={testAction}
+                            word="alerts.test"
+                            disabled={!isOn(s) || test.busy}
+                            onClick={() => test.start(s)}
+                        />
+                        {tools(s)}
+                    </div>
+                )}
             </div>
             <p class="about">{t(about)}</p>
             <Trouble error={error} />
@@ -243,13 +282,19 @@ function Section({ owner, word, about, tools }: SectionProps) {
                     {t('alerts.notSent', { channel: nameOf(channel), error })}
                 </p>
             ))}
+            <ul class="results" aria-live="polite">
+                {[...test.results].map(([name, result]) => (
+                    <li key={name}>
+                        <Outcome name={name} result={result} />
+                    </li>
+                ))}
+            </ul>
         </section>
     )
 }
 
 const clusterTools = (s: Settings) => (
     <>
-        <Button action="@alerts.test" word="alerts.test" disabled={!isOn(s)} onClick={() => test('cluster')} />
         <Button action="@alerts.add" word="alerts.add" onClick={addDestination} />
         <Button
             action="@alerts.remove"
@@ -262,10 +307,7 @@ const clusterTools = (s: Settings) => (
 )
 
 const projectTools = (s: Settings) => (
-    <>
-        <Button action="@alerts.testProject" word="alerts.test" disabled={!isOn(s)} onClick={() => test('project')} />
-        <Button action="@alerts.editProject" word="admin.edit" onClick={() => editProject(s)} />
-    </>
+    <Button action="@alerts.editProject" word="admin.edit" onClick={() => editProject(s)} />
 )
 
 export function Alerts() {
@@ -273,9 +315,21 @@ export function Alerts() {
         <div class="scroll">
             <Head title={t('alerts.page')} />
             {isAdmin() && (
-                <Section owner="cluster" word="alerts.ofCluster" about="alerts.ofClusterText" tools={clusterTools} />
+                <Section
+                    owner="cluster"
+                    word="alerts.ofCluster"
+                    about="alerts.ofClusterText"
+                    testAction="@alerts.test"
+                    tools={clusterTools}
+                />
             )}
-            <Section owner="project" word="alerts.ofProject" about="alerts.ofProjectText" tools={projectTools} />
+            <Section
+                owner="project"
+                word="alerts.ofProject"
+                about="alerts.ofProjectText"
+                testAction="@alerts.testProject"
+                tools={projectTools}
+            />
         </div>
     )
 }

@@ -9,8 +9,18 @@ import type { Field, Values } from '../ui/form'
 import { Head } from '../ui/parts'
 import { type Action, type Column, Table } from '../ui/table'
 import { inTransition } from './cinder'
-import { inPlaceForm, keptColumn, kindWords, outcomeColumn, restoreForm } from './recovery'
-import { asking, changing, Create, type Form, kindOf } from './resource'
+import { withBeneath } from './narrow'
+import {
+    askingLater,
+    freeName,
+    holdsVolumeBackups,
+    inPlaceForm,
+    keptColumn,
+    kindWords,
+    outcomeColumn,
+    restoreForm,
+} from './recovery'
+import { asking, changing, Create, type Form, kindOf, nameField } from './resource'
 
 const OBJECTS_MAX = 10000
 
@@ -32,9 +42,16 @@ const deleteExtra: Field = { name: 'delete_extra', word: 'saved.deleteExtra', ki
 
 const copyForm = (b: AnyBackup, part?: BackupObject): Form => ({
     text: t('saved.copyText', { time: when(b.taken_at) }),
-    fields: b.source_type === 'bucket' ? [copyName, allSettings] : [copyName],
+    fields: [copyName, allSettings],
     submit: v => startRestore(b.id, { ...given(v), ...selectionOf(part) }),
 })
+
+async function anyCopyForm(b: AnyBackup): Promise<Form> {
+    const { source_type } = b
+    if (source_type === 'bucket') return copyForm(b)
+    if (source_type !== 'image') return restoreForm({ ...b, source_type })
+    return { ...copyForm(b), fields: [{ ...nameField(await freeName('image', b.source_name)), required: false }] }
+}
 
 const overwriteForm = (b: AnyBackup, part?: BackupObject): Form => ({
     text: t('saved.overwriteText', { time: when(b.taken_at) }),
@@ -64,13 +81,7 @@ const projectForm = (): Form => ({
 })
 
 const actions: Action<AnyBackup>[] = [
-    asking(
-        '@saved.restore',
-        'restoreIt',
-        b => (isPoint(b) ? restoreForm(b) : copyForm(b)),
-        b => b.restorable,
-        titleOf,
-    ),
+    askingLater('@saved.restore', 'restoreIt', anyCopyForm, b => b.restorable, titleOf),
     asking(
         '@saved.restoreInPlace',
         'restoreInPlace',
@@ -110,11 +121,13 @@ const useBackups = (query: string, shown: (b: AnyBackup) => boolean = () => true
         rows => inTransition(rows) || rows.some(b => b.verifying),
     )
 
+function kindText(b: AnyBackup): string {
+    const kind = t(holdsVolumeBackups(b.source_type, b.source_name) ? 'saved.volumeBucket' : kindWords[b.source_type])
+    return b.source_deleted_at ? t('saved.deleted', { kind }) : kind
+}
+const kindColumn: Column<AnyBackup> = { word: 'kind', value: kindText, minor: true }
+
 function Sources() {
-    const kindText = (b: AnyBackup) => {
-        const kind = t(kindWords[b.source_type])
-        return b.source_deleted_at ? t('saved.deleted', { kind }) : kind
-    }
     return (
         <>
             <Head title={t('saved.page')}>
@@ -129,8 +142,8 @@ function Sources() {
                 actions={changing(actions)}
                 empty="saved.none"
                 columns={[
-                    { word: 'name', value: sourceOf, wide: true },
-                    { word: 'kind', value: kindText, minor: true },
+                    withBeneath({ word: 'name', value: sourceOf, wide: true }, kindColumn, timeColumn),
+                    kindColumn,
                     { ...timeColumn, word: 'saved.newest', minor: true },
                     ...detailColumns,
                 ]}

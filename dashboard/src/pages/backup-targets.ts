@@ -9,7 +9,7 @@ import { type Form, pick } from './resource'
 const CLUSTER_ZONE = 'nova'
 
 interface CatalogPage {
-    backups: { id: string; error: string | null }[]
+    backups: { id: string; project_id: string; error: string | null }[]
     next?: string
 }
 
@@ -37,9 +37,17 @@ async function importAll({ target, key, project, takeOver }: Values, signal: Abo
         found.push(...page.backups)
         marker = page.next
     } while (marker && !signal.aborted)
-    const failed = found.filter(backup => backup.error)
+    // A backup that the cloud already has, perhaps from an earlier attempt, stays in its project.
+    const failed = found.filter(backup => backup.error || (project && backup.project_id !== project))
     const count = found.length - failed.length
-    if (failed.length) throw new Error(t('backupsNotImported', { count, failed: failed.length, why: failed[0].error! }))
+    if (failed.length)
+        throw new Error(
+            t('backupsNotImported', {
+                count,
+                failed: failed.length,
+                why: failed[0].error ?? t('saved.inOtherProject'),
+            }),
+        )
     notify(t('backupsImported', { count }))
 }
 

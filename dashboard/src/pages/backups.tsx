@@ -7,10 +7,12 @@ import { link } from '../base/route'
 import { isAdmin } from '../base/session'
 import { t } from '../base/words'
 import type { Field, Values } from '../ui/form'
-import { Head, State } from '../ui/parts'
-import { type Action, Table } from '../ui/table'
+import { Head } from '../ui/parts'
+import { type Action, type Column, Table } from '../ui/table'
 import { importForm, placeField } from './backup-targets'
 import { gib, inTransition, listVolumes, volumeOptions } from './cinder'
+import { withBeneath } from './narrow'
+import { askingLater, freeName, outcomeColumn } from './recovery'
 import { asking, byId, changing, Create, type Form, nameField, nameIn, nameOf, pick } from './resource'
 
 type BackupRow = Backup & { volumes: Volume[]; volume: Volume | undefined }
@@ -45,11 +47,16 @@ const restore = (backup: Backup, body: Values) =>
 const ready = (b: Backup): boolean => b.status === 'available'
 
 const actions: Action<BackupRow>[] = [
-    asking(
+    askingLater<BackupRow>(
         '@backups.restore',
         'restoreAsNew',
-        b => ({ button: 'restoreIt', fields: [nameField(nameOf(b))], submit: v => restore(b, { name: v.name }) }),
+        async b => ({
+            button: 'restoreIt',
+            fields: [nameField(await freeName('volume', nameOf(b)))],
+            submit: v => restore(b, { name: v.name }),
+        }),
         ready,
+        nameOf,
     ),
     asking(
         '@backups.restoreOver',
@@ -101,6 +108,23 @@ function verified(b: Backup) {
     return b['ringstack:verified_at'] ? ago(b['ringstack:verified_at']) : ''
 }
 
+const kindColumn: Column<BackupRow> = {
+    word: 'kind',
+    value: b => t(b.is_incremental ? 'incrementalBackup' : 'fullBackup'),
+    minor: true,
+}
+const placeColumn: Column<BackupRow> = {
+    word: 'backupPlace',
+    value: b => b['ringstack:target'] ?? t('backupInCluster'),
+    minor: true,
+}
+const timeColumn: Column<BackupRow> = {
+    word: 'created',
+    value: b => b.created_at,
+    show: b => ago(b.created_at),
+    minor: true,
+}
+
 export function Backups() {
     const live = useLive(
         'backups',
@@ -124,16 +148,13 @@ export function Backups() {
                 actions={changing(actions)}
                 empty="noBackups"
                 columns={[
-                    { word: 'name', value: nameOf, wide: true },
-                    {
-                        word: 'state',
-                        value: b => b.status,
-                        show: b => (
-                            <>
-                                <State state={b.status} /> {b.fail_reason}
-                            </>
-                        ),
-                    },
+                    withBeneath<BackupRow>(
+                        { word: 'name', value: nameOf, wide: true },
+                        kindColumn,
+                        placeColumn,
+                        timeColumn,
+                    ),
+                    outcomeColumn,
                     {
                         word: 'volume',
                         value: b => nameIn(b.volumes, b.volume_id),
@@ -146,15 +167,15 @@ export function Backups() {
                             ),
                     },
                     { word: 'size', value: b => b.size, show: b => gib(b.size), right: true, minor: true },
-                    { word: 'kind', value: b => t(b.is_incremental ? 'incrementalBackup' : 'fullBackup'), minor: true },
-                    { word: 'backupPlace', value: b => b['ringstack:target'] ?? t('backupInCluster'), minor: true },
+                    kindColumn,
+                    placeColumn,
                     {
                         word: 'backupVerified',
                         value: b => b['ringstack:verified_at'] ?? '',
                         show: verified,
                         minor: true,
                     },
-                    { word: 'created', value: b => b.created_at, show: b => ago(b.created_at), minor: true },
+                    timeColumn,
                 ]}
             />
         </>

@@ -4,13 +4,17 @@ import type { Named } from '../api/common'
 import type { AnyBackup, RecoveryPoint, Restore, Saved } from '../api/recovery'
 import { bytes, when } from '../base/format'
 import { useLive } from '../base/live'
+import type { ActionId } from '../base/page'
 import { go, link } from '../base/route'
-import { t } from '../base/words'
+import { has } from '../base/session'
+import { t, type Word } from '../base/words'
+import { ask } from '../ui/dialog'
 import type { Field, Option, Values } from '../ui/form'
-import { Trouble } from '../ui/notices'
+import { complain, Trouble } from '../ui/notices'
 import { Head, State } from '../ui/parts'
 import { type Action, type Column, Table } from '../ui/table'
 import { gib, inTransition, listVolumes } from './cinder'
+import { withBeneath } from './narrow'
 import { listServers } from './nova'
 import { PointFiles } from './point-files'
 import {
@@ -66,7 +70,7 @@ export const outcomeColumn: Column<{ status: string; fail_reason: string | null 
     word: 'state',
     value: x => x.status,
     show: x => (
-        <span title={x.fail_reason ?? undefined}>
+        <span class="sentence" title={x.fail_reason ?? undefined}>
             <State state={x.status} /> {x.fail_reason}
         </span>
     ),
@@ -106,6 +110,11 @@ export const kindWords = {
     bucket: 'saved.bucket',
     project: 'project',
 } as const
+
+// The container in which the volume service keeps a project's backups that go to no target.
+export const holdsVolumeBackups = (kind: string, name: string | null): boolean =>
+    kind === 'bucket' && name === 'volumebackups'
+
 type Restorable = Pick<AnyBackup, 'id' | 'source_type' | 'source_name' | 'taken_at'>
 
 async function restorePoint(id: string, options: object) {
@@ -119,9 +128,43 @@ export const restoreOptions = (v: Values): object => ({
     ...(v.network && { networks: { '*': v.network } }),
 })
 
-export const restoreForm = (p: Restorable): Form => ({
-    button: 'restoreIt',
-    fields: [nameField(p.source_name), ...(p.source_type === 'server' ? serverFields : [])],
+const listRestores = (signal?: AbortSignal) => list<Restore>('compute', '/restores', 'restores', signal)
+const listsByKind = {
+    server: listServers,
+    volume: listVolumes,
+    image: () => list<Named>('image', '/images', 'images'),
+}
+
+// The original's name if it is free, else NAME-restored, NAME-restored-2 and so on, as a bucket's copy gets.
+export async function freeName(kind: keyof typeof listsByKind, original: string): Promise<string> {
+    const restores = has('compute') ? await listRestores() : []
+    const coming = restores.filter(r => r.status === 'restoring' && r.source_type === kind)
+    const taken = new Set([...coming, ...(await listsByKind[kind]())].map(thing => thing.name))
+    let name = original
+    for (let count = 1; taken.has(name); count++) name = `${original}-restored${count > 1 ? `-${count}` : ''}`
+    return name
+}
+
+// As asking(), for a form that needs an answer of the cloud first.
+export const askingLater = <T,>(
+    id: ActionId,
+    word: Word,
+    form: (row: T) => Promise<Form>,
+    when: (row: T) => boolean,
+    title: (row: T) => string,
+): Action<T> => ({
+    id,
+    word,
+    when,
+    go: row =>
+        void form(row).then(made => ask({ title: `${t(word)}: ${title(row)}`, button: word, ...made }), complain),
+})
+
+export const restoreForm = async (p: Restorable & Pick<Saved, 'source_type'>): Promise<Form> => ({
+    fields: [
+        nameField(await freeName(p.source_type, p.source_name)),
+        ...(p.source_type === 'server' ? serverFields : []),
+    ],
     submit: v => restorePoint(p.id, restoreOptions(v)),
 })
 
@@ -132,8 +175,11 @@ export const inPlaceForm = (p: Restorable): Form => ({
     submit: () => restorePoint(p.id, { in_place: true }),
 })
 
+const timeOf = (p: RecoveryPoint): string => p.taken_at ?? p.created_at
+const titleOf = (p: RecoveryPoint): string => `${nameOf(p)}, ${when(timeOf(p))}`
+
 const actions: Action<RecoveryPoint>[] = [
-    asking('@points.restore', 'restoreIt', restoreForm, p => p.status === 'available'),
+    askingLater<RecoveryPoint>('@points.restore', 'restoreIt', restoreForm, p => p.status === 'available', titleOf),
     asking('@points.restoreInPlace', 'restoreInPlace', inPlaceForm, p => p.status === 'available'),
     {
         id: '@points.files',
@@ -150,8 +196,11 @@ const actions: Action<RecoveryPoint>[] = [
 ]
 
 const sizeOf = (p: RecoveryPoint): number => p.disks.reduce((sum, disk) => sum + disk.size, 0)
-const timeOf = (p: RecoveryPoint): string => p.taken_at ?? p.created_at
-const titleOf = (p: RecoveryPoint): string => `${nameOf(p)}, ${when(timeOf(p))}`
+const sourceColumn: Column<RecoveryPoint> = {
+    word: 'savedThing',
+    value: p => kindOf(p.source_type, p.source_name),
+    minor: true,
+}
 const takenColumn: Column<RecoveryPoint> = { word: 'takenAt', value: timeOf, show: p => when(timeOf(p)), minor: true }
 const sizeColumn: Column<RecoveryPoint> = {
     word: 'size',
@@ -185,7 +234,14 @@ export function ServerPoints({ id, canSave }: { id: string; canSave: boolean }) 
                 rows={data}
                 title={titleOf}
                 actions={actions}
-                columns={[nameColumn(), outcomeColumn, takenColumn, keptColumn, methodColumn, sizeColumn]}
+                columns={[
+                    withBeneath<RecoveryPoint>(nameColumn(), takenColumn, methodColumn),
+                    outcomeColumn,
+                    takenColumn,
+                    keptColumn,
+                    methodColumn,
+                    sizeColumn,
+                ]}
             >
                 {canSave && <Create action="@server.savePoint" word="backUp" form={form} />}
             </Section>
@@ -212,11 +268,11 @@ function PointList() {
                 actions={changing(actions)}
                 empty="noRecoveryPoints"
                 columns={[
-                    { word: 'name', value: nameOf, wide: true },
+                    withBeneath<RecoveryPoint>(nameColumn(), takenColumn, sourceColumn, methodColumn),
                     outcomeColumn,
                     takenColumn,
                     keptColumn,
-                    { word: 'savedThing', value: p => kindOf(p.source_type, p.source_name), minor: true },
+                    sourceColumn,
                     methodColumn,
                     sizeColumn,
                 ]}
@@ -240,8 +296,26 @@ const cancelRestore: Action<Restore> = {
     run: r => call('compute', 'POST', `/restores/${r.id}/cancel`),
 }
 
+const restoreKind: Column<Restore> = {
+    word: 'kind',
+    value: r => r.source_type && t(kindWords[r.source_type]),
+    minor: true,
+}
+const restoreNotes: Column<Restore> = {
+    word: 'restoreNotes',
+    value: r => notesOf(r).join(' '),
+    show: r => <span title={notesOf(r).join('\n')}>{notesOf(r).join(' ')}</span>,
+    minor: true,
+}
+const restoreTime: Column<Restore> = {
+    word: 'created',
+    value: r => r.created_at,
+    show: r => when(r.created_at),
+    minor: true,
+}
+
 export function Restores() {
-    const live = useLive('restores', signal => list<Restore>('compute', '/restores', 'restores', signal), inTransition)
+    const live = useLive('restores', listRestores, inTransition)
     return (
         <>
             <Head title={t('restores')} />
@@ -253,15 +327,15 @@ export function Restores() {
                 actions={changing([cancelRestore])}
                 empty="noRestores"
                 columns={[
-                    { word: 'name', value: nameOf, show: restoredLink, wide: true },
-                    { word: 'kind', value: r => r.source_type && t(kindWords[r.source_type]), minor: true },
+                    withBeneath(
+                        { word: 'name', value: nameOf, show: restoredLink, wide: true },
+                        restoreKind,
+                        restoreTime,
+                        restoreNotes,
+                    ),
+                    restoreKind,
                     outcomeColumn,
-                    {
-                        word: 'restoreNotes',
-                        value: r => notesOf(r).join(' '),
-                        show: r => <span title={notesOf(r).join('\n')}>{notesOf(r).join(' ')}</span>,
-                        minor: true,
-                    },
+                    restoreNotes,
                     {
                         word: 'size',
                         value: r => r.restored_bytes,
@@ -269,7 +343,7 @@ export function Restores() {
                         right: true,
                         minor: true,
                     },
-                    { word: 'created', value: r => r.created_at, show: r => when(r.created_at), minor: true },
+                    restoreTime,
                 ]}
             />
         </>

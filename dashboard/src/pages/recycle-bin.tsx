@@ -12,6 +12,7 @@ import { notify, perform, Trouble } from '../ui/notices'
 import { Button, Head, State } from '../ui/parts'
 import { type Action, begin, type Column, Table } from '../ui/table'
 import { inTransition } from './cinder'
+import { withBeneath } from './narrow'
 import { asking, changing, type Form, named, nameOf } from './resource'
 
 const ENTRIES = '/recycle-bin/entries'
@@ -86,6 +87,19 @@ function AdminButtons({ enabled, entries }: { enabled: boolean; entries: BinEntr
     )
 }
 
+const stateColumn: Column<BinEntry> = {
+    word: 'state',
+    value: e => e.status,
+    show: e => <State state={e.status} />,
+    minor: true,
+}
+const deletedColumn: Column<BinEntry> = {
+    word: 'bin.deletedAt',
+    value: e => e.deleted_at,
+    show: e => when(e.deleted_at),
+    minor: true,
+}
+
 export function RecycleBin() {
     const path = ENTRIES + '?evicted=1' + (isAdmin() ? '&all_tenants=1' : '')
     const live = useLive('recycle-bin', signal => list<BinEntry>('compute', path, 'entries', signal), inTransition)
@@ -116,11 +130,11 @@ export function RecycleBin() {
                 actions={changing(actions)}
                 empty="bin.none"
                 columns={[
-                    { word: 'name', value: nameOf, wide: true },
+                    withBeneath<BinEntry>({ word: 'name', value: nameOf, wide: true }, deletedColumn, stateColumn),
                     { word: 'kind', value: entry => t(entry.type) },
-                    { word: 'state', value: e => e.status, show: e => <State state={e.status} />, minor: true },
+                    stateColumn,
                     ...(isAdmin() ? [projectColumn] : []),
-                    { word: 'bin.deletedAt', value: e => e.deleted_at, show: e => when(e.deleted_at), minor: true },
+                    deletedColumn,
                     {
                         word: 'bin.keptUntil',
                         value: e => e.expires_at ?? '',

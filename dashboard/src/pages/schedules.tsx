@@ -1,14 +1,16 @@
 // Schedules of backups and snapshots, with their retention.
 import { call, list } from '../api/client'
 import type { Keep, Schedule } from '../api/recovery'
-import { ago, when } from '../base/format'
+import { ago, short, when } from '../base/format'
 import { useLive } from '../base/live'
+import { link } from '../base/route'
 import { t, type Word } from '../base/words'
 import type { Field, Values } from '../ui/form'
 import { Head } from '../ui/parts'
-import { type Action, Table } from '../ui/table'
+import { type Action, type Column, Table } from '../ui/table'
+import { withBeneath } from './narrow'
 import { methodColumn, outcomeColumn, sourceBody, sourceFields } from './recovery'
-import { asking, changing, Create, type Form, nameField, nameOf } from './resource'
+import { asking, changing, Create, type Form, kindOf, nameField, nameOf, only } from './resource'
 
 export const keepRules: [Keep, Word][] = [
     ['keep_last', 'keepLast'],
@@ -45,13 +47,17 @@ const scheduleForm = (): Form => ({
     submit: v => call('compute', 'POST', '/backup-schedules', { schedule: { ...sourceBody(v), ...settingBody(v) } }),
 })
 
-const actions: Action<Schedule>[] = [
-    {
-        id: '@schedules.run',
-        word: 'runNow',
-        when: s => !s.running_point_id,
-        run: s => call('compute', 'POST', `/backup-schedules/${s.id}/run`),
-    },
+const isOrphan = (s: Schedule): boolean => s.source_name === null
+
+const run: Action<Schedule> = {
+    id: '@schedules.run',
+    word: 'runNow',
+    when: s => !s.running_point_id && !isOrphan(s),
+    run: s => call('compute', 'POST', `/backup-schedules/${s.id}/run`),
+}
+
+// Only the operator's plan changes a schedule of the protection.
+const changes: Action<Schedule>[] = [
     asking('@schedules.change', 'changeSchedule', s => ({
         fields: [nameField(nameOf(s)), ...settingFields(s)],
         submit: v => update(s, { name: v.name, ...settingBody(v) }),
@@ -73,6 +79,32 @@ const actions: Action<Schedule>[] = [
     },
 ]
 
+const actions = [run, ...only(s => !s.protection, changes)]
+
+const sourceText = (s: Schedule): string =>
+    kindOf(s.source_type, isOrphan(s) ? t('deletedThing') : s.source_name || short(s.source_id))
+const sourceColumn: Column<Schedule> = {
+    word: 'savedThing',
+    value: sourceText,
+    show: s => (isOrphan(s) ? sourceText(s) : <a href={link(s.source_type + 's', s.source_id)}>{sourceText(s)}</a>),
+    minor: true,
+}
+const stateColumn: Column<Schedule> = {
+    ...outcomeColumn,
+    show: s =>
+        outcomeColumn.show!(isOrphan(s) && s.status === 'failed' ? { ...s, fail_reason: t('scheduleOrphan') } : s),
+}
+const nameColumn: Column<Schedule> = {
+    word: 'name',
+    value: nameOf,
+    show: s => (
+        <>
+            {nameOf(s)} {s.protection && <small>{t('scheduleOfOperator')}</small>}
+        </>
+    ),
+    wide: true,
+}
+
 export function Schedules() {
     const live = useLive(
         'schedules',
@@ -92,8 +124,9 @@ export function Schedules() {
                 actions={changing(actions)}
                 empty="noSchedules"
                 columns={[
-                    { word: 'name', value: nameOf, wide: true },
-                    outcomeColumn,
+                    withBeneath(nameColumn, sourceColumn, methodColumn),
+                    stateColumn,
+                    sourceColumn,
                     methodColumn,
                     { word: 'runEvery', value: s => s.every, minor: true },
                     { word: 'lastGoodRun', value: s => s.succeeded_at, show: s => ago(s.succeeded_at), minor: true },
