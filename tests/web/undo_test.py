@@ -15,9 +15,14 @@ def member_gets_a_server_back(site):
     image, flavor = new_image(site, 'small', guest_vm.small_image()), site.api.named('compute', '/flavors', 'm1.nano')
     server = nova(site).create(name=name, imageRef=image['id'], flavorRef=flavor['id'], networks='none')
     reaches(site, server, 'ACTIVE')
+    schedules = Things(site, 'compute', '/backup-schedules', 'schedule')
+    schedule = schedules.create(server_id=server['id'], name='nightly', every='52w', keep_last=1)
     browser.open('servers')
     remove(browser, name, '@servers.delete')
     nova(site).goes(server)
+    schedules.becomes(schedule, 10, status='failed', source_name=None)
+    browser.open('schedules')
+    browser.row_says('nightly', 'Server: deleted')
     site.log_in('reader')
     browser.open('recycle-bin')
     browser.row(name)
@@ -30,6 +35,7 @@ def member_gets_a_server_back(site):
     reaches(site, server, 'ACTIVE')
     site.until('the guest boots', lambda: 'a line' in act(site, server, 'os-getConsoleOutput', {})['output'])
     check(not in_bin(site))
+    schedules.becomes(schedule, 10, status='ok', source_name=name)
 
 
 def admin_empties_and_switches(site):
