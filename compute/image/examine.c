@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "compute/image/import_tag.h"
 #include "compute/image/private.h"
 
 enum { WINDOW_BYTES = INSPECT_BYTES };
@@ -72,11 +73,25 @@ bool glance_unusable(int rc)
     return rc == -EINVAL || rc == -E_SYNTAX || rc == -E_FORBIDDEN || rc == -ENOTSUP;
 }
 
+/* Kernels, ramdisks and containers are packed files by nature. A machine import has judged its disks itself. */
+static bool may_be_foreign(const Rs__GlanceImage *image)
+{
+    return rest_is_word("aki ari", slice_str(image->disk_format)) ||
+           rest_is_word("aki ari docker", slice_str(image->container_format)) || image_has_import_tag(image);
+}
+
 int glance_examine(struct glance *g, const struct disk_id *disk, uint64_t size,
                    const Rs__GlanceImage *formats, struct image_disk *ret, struct error *err)
 {
+    if (size == 0)
+        return error_set(err, -EINVAL, "the file is empty");
     int rc = glance_locate(g, disk, size, formats, ret, err);
 
+    if (rc == 0 && ret->foreign && !may_be_foreign(formats))
+        return error_set(err, -E_SYNTAX,
+                         "the file's format is %s, not %s; unpack or convert it first, or set disk_format to "
+                         "aki for a kernel or ari for a ramdisk",
+                         ret->foreign, formats->disk_format);
     return rc || !ret->inside.driver ? rc : glance_check_structure(g, disk, ret, err);
 }
 

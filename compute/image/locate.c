@@ -45,14 +45,45 @@ bool image_is_tar(struct slice head)
     return has_at(head, 257, SLICE("ustar"));
 }
 
+const char *image_foreign_format(struct slice head)
+{
+    const struct {
+        struct slice mark;
+        const char *name;
+    } formats[] = {
+        {SLICE("\x1f\x8b\x08"), "gzip"},
+        {SLICE("\3757zXZ"), "xz"},
+        {SLICE("\x28\xb5\x2f\xfd"), "zstd"},
+        {SLICE("\x50\x2a\x4d\x18"), "zstd"}, /* Of pzstd. */
+        {SLICE("BZh"), "bzip2"},
+        {SLICE("PK\3\4"), "zip"},
+        {SLICE("PK\7\x08"), "zip"}, /* The first of several parts. */
+        {SLICE("\x04\x22\x4d\x18"), "lz4"},
+        {SLICE("\x02\x21\x4c\x18"), "lz4"},
+        {SLICE("\x5d\0\0"), "lzma"},
+        {SLICE("LZIP"), "lzip"},
+        {SLICE("\x89LZO"), "lzop"},
+        {SLICE("\x1f\x9d\x90"), "compress"},
+        {SLICE("7z\xbc\xaf"), "7z"},
+        {SLICE("Rar!\x1a\x07"), "rar"},
+        {SLICE("VMA\0"), "Proxmox VMA"},
+        {SLICE("QED\0"), "QED"},
+        {SLICE("WithoutFreeSpace"), "Parallels"},
+        {SLICE("WithouFreSpacExt"), "Parallels"},
+        {SLICE("COWD"), "ESXi snapshot"},
+        {SLICE("\xbe\xba\xfe\xca\0\0\0\0"), "ESXi snapshot"},
+    };
+
+    for (size_t i = 0; i < sizeof formats / sizeof formats[0]; i++)
+        if (slice_starts(head, formats[i].mark))
+            return formats[i].name;
+    return image_is_tar(head) ? "tar" : NULL;
+}
+
 bool image_is_compressed(struct slice head)
 {
-    return has_at(head, 0, SLICE("\x1f\x8b")) ||
-           has_at(head, 0,
-                  SLICE("\xfd"
-                        "7zXZ")) ||
-           has_at(head, 0, SLICE("\x28\xb5\x2f\xfd")) || has_at(head, 0, SLICE("BZh")) ||
-           has_at(head, 0, SLICE("PK\3\4"));
+    return slice_is_one_of(slice_str(image_foreign_format(head) ?: ""),
+                           (const char *const[]){"gzip", "xz", "zstd", "bzip2", "zip", NULL});
 }
 
 /* A fixed VHD is the disk, followed by a footer. */
@@ -87,6 +118,7 @@ WAITS static int inspect(const struct image_file *file, struct slice head, const
 {
     disk->offset = file->offset;
     disk->length = file->size;
+    disk->foreign = image_foreign_format(head);
     disk->dirty = strcmp(format, "qcow2") == 0 && head.size > QCOW2_DIRTY_AT &&
                   get_u32be(head.data + 4) == 3 && head.data[QCOW2_DIRTY_AT] & 1;
     if (strcmp(format, "vhdx") == 0)
@@ -139,7 +171,11 @@ static int check_declared(struct slice head, const char *disk_format, const char
         return error_set(err, -E_SYNTAX,
                          "the file is a tar archive; for an OVA, set container_format to ova");
     if (image_is_compressed(head) && (packed || !opaque))
-        return error_set(err, -ENOTSUP, "the file is compressed; decompress it first");
+        return error_set(err, -ENOTSUP, "the file is compressed with %s; decompress it first",
+                         image_foreign_format(head));
+    if (image_foreign_format(head) && !opaque)
+        return error_set(err, -E_SYNTAX, "the file's format is %s, not %s; unpack or convert it first",
+                         image_foreign_format(head), disk_format);
     return 0;
 }
 

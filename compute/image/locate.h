@@ -18,6 +18,7 @@ struct image_file {
 struct image_disk {
     uint64_t offset, length; /* Of the disk's file in the image. */
     struct image_inside inside;
+    const char *foreign; /* What image_foreign_format() says of that file. */
     bool dirty; /* A qcow2 file that was not closed. Its refcounts lag behind, which loses no data. */
     bool uefi;  /* An OVA says that it boots by UEFI. */
 };
@@ -28,6 +29,8 @@ WAITS int image_locate(const struct image_file *file, const char *disk_format, c
 
 /* By the first bytes of a file. */
 const char *image_format_by_mark(struct slice head); /* NULL: they announce none. */
+/* The name of a compression, an archive or a disk format that is not read here; NULL: none of these. */
+const char *image_foreign_format(struct slice head);
 bool image_is_tar(struct slice head);
 bool image_is_compressed(struct slice head);
 

@@ -272,26 +272,6 @@ static void find_parts(struct bundle *b, struct bundle_disk *d, const char *chos
 }
 
 /* Whether the file wraps its disk in a way that is not read here, and so would pass for a raw disk. */
-static bool is_foreign(struct slice head)
-{
-    const struct slice marks[] = {
-        SLICE("QED\0"),
-        SLICE("WithoutFreeSpace"), /* Parallels. */
-        SLICE("WithouFreSpacExt"),
-        SLICE("COWD"), /* ESXi's snapshots. */
-        SLICE("\xbe\xba\xfe\xca\0\0\0\0"),
-        SLICE("VMA\0"), /* Proxmox VE's backups. */
-        SLICE("\x89LZO"),
-        SLICE("\x04\x22\x4d\x18"), /* LZ4. */
-        SLICE("7z\xbc\xaf"),
-    };
-
-    for (size_t i = 0; i < REST_COUNT(marks); i++)
-        if (slice_starts(head, marks[i]))
-            return true;
-    return image_is_tar(head);
-}
-
 /* Refuses now what the image service would refuse after the upload. Returns whether the file is gzipped. */
 static bool inspect_disk(struct bundle *b, struct bundle_disk *d, struct slice head)
 {
@@ -316,7 +296,7 @@ static bool inspect_disk(struct bundle *b, struct bundle_disk *d, struct slice h
         d->problem = "the file is empty or damaged";
     else if (image_is_compressed(head))
         d->problem = "only gzip is decompressed; decompress the file first";
-    else if (is_foreign(head) && (gzipped || !strcasestr(ending, ".raw")))
+    else if (image_foreign_format(head) && (gzipped || !strcasestr(ending, ".raw")))
         d->problem =
             "the file is an archive, or of a format that is not supported; unpack or convert it to a "
             ".qcow2 or .raw file";

@@ -1,13 +1,16 @@
 #!/usr/bin/env tests/python
 """Disks from other hypervisors give volumes, and what cannot is refused when it is uploaded or imported."""
+import bz2
 import functools
 import gzip
 import http.server
 import io
+import lzma
 import struct
 import subprocess
 import tarfile
 import threading
+import zipfile
 from pathlib import Path
 
 from testkit.cinder import Api as Cinder
@@ -37,6 +40,13 @@ def tar(members, form=tarfile.USTAR_FORMAT):
             info = tarfile.TarInfo(name)
             info.size = len(data)
             archive.addfile(info, io.BytesIO(data))
+    return out.getvalue()
+
+
+def zipped(data):
+    out = io.BytesIO()
+    with zipfile.ZipFile(out, 'w') as archive:
+        archive.writestr('guest.qcow2', data)
     return out.getvalue()
 
 
@@ -180,4 +190,31 @@ with Cloud('--image-source', source) as cloud:
         method = {'name': 'web-download', 'uri': f'http://{source}/disk.raw'}
         image, task = imported(images.image(disk_format='vhdx'), method)
         check(image['status'] == 'queued' and 'no vhdx image' in task['message'], task)
+
+    small = qcow2[:4096]
+    packed = {'gzip': gzip.compress(small), 'xz': lzma.compress(small), 'bzip2': bz2.compress(small),
+              'lzma': lzma.compress(small, lzma.FORMAT_ALONE), 'zip': zipped(small), 'tar': tar({'guest': small}),
+              'zstd': b'\x28\xb5\x2f\xfd' + small, 'lz4': b'\x04\x22\x4d\x18' + small,
+              '7z': b'7z\xbc\xaf\x27\x1c' + small}
+
+    with report.test('a packed or empty file is refused by name, whatever format it is declared as'):
+        for why, data in {**packed, 'empty': b''}.items():
+            for disk_format in 'raw', 'qcow2', 'iso', 'ami':
+                refused(why, data, disk_format)
+        refused('empty', iter(()), 'ari')
+
+    with report.test('neither staging nor a download lets a packed or empty file in'):
+        for why, data in ('gzip', packed['gzip']), ('empty', b''):
+            status, _, answer = images.raw('PUT', images.image()['self'] + '/stage', data, DATA)
+            check(status == 415 and why in answer.decode(), answer)
+            Path(cloud.dir, 'served').write_bytes(data)
+            image, task = imported(images.image(), {'name': 'web-download', 'uri': f'http://{source}/served'})
+            check(image['status'] == 'queued' and why in task['message'], task)
+
+    with report.test('kernels, ramdisks and containers may be packed'):
+        for disk_format, container_format, kind in (('aki', 'aki', 'gzip'), ('ari', 'bare', 'xz'),
+                                                    ('raw', 'ari', 'gzip'), ('raw', 'docker', 'tar')):
+            image = images.image(packed[kind], disk_format=disk_format, container_format=container_format)
+            check(image['status'] == 'active' and images.raw('GET', image['file'])[2] == packed[kind], image)
+        gives_the_disk(images.image(qcow2, disk_format='qcow2', container_format='compressed'))
 report.exit()
