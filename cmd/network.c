@@ -32,8 +32,12 @@ static void print_trace(const json_t *trace)
         json_t *ids = json_object_get(step, "resources");
         printf("%-8s%-16s%s\n", text_of(json_object_get(step, "verdict")),
                text_of(json_object_get(step, "stage")), text_of(json_object_get(step, "reason")));
-        for (void *at = json_object_iter(ids); at; at = json_object_iter_next(ids, at))
-            printf("%26s%s %s\n", "", json_object_iter_key(at), text_of(json_object_iter_value(at)));
+        for (void *at = json_object_iter(ids); at; at = json_object_iter_next(ids, at)) {
+            const char *kind = json_object_iter_key(at);
+            const char *name = text_of(json_object_get(json_object_get(step, "names"), kind));
+            printf("%26s%s %s%s%s\n", "", kind, text_of(json_object_iter_value(at)), name[0] ? " " : "",
+                   name);
+        }
     }
     printf("%s -> %s: %s\n", text_of(json_object_get(trace, "source_ip")),
            text_of(json_object_get(trace, "destination_ip")), text_of(json_object_get(trace, "verdict")));

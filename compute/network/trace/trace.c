@@ -20,6 +20,32 @@ const char *trace_verdict_name(enum trace_verdict verdict)
     return names[verdict];
 }
 
+/* The names of those of a step's resources that have one and that the caller sees. */
+static json_t *names_of(const struct trace *t, const json_t *ids)
+{
+    static const struct {
+        const char *member;
+        int kind;
+    } kinds[] = {{"port_id", PORT},
+                 {"network_id", NETWORK},
+                 {"router_id", ROUTER},
+                 {"security_group_id", SECURITY_GROUP},
+                 {"firewall_group_id", FIREWALL_GROUP},
+                 {"firewall_policy_id", FIREWALL_POLICY},
+                 {"firewall_rule_id", FIREWALL_RULE},
+                 {"policy_target_group_id", GBP_GROUP},
+                 {"policy_rule_set_id", GBP_RULE_SET}};
+    json_t *names = json_object();
+
+    for (size_t i = 0; i < REST_COUNT(kinds); i++) {
+        const char *id = json_string_value(json_object_get(ids, kinds[i].member));
+        const char *name = id ? trace_name(t, kinds[i].kind, id) : NULL;
+        if (name && name != id)
+            json_object_set_new(names, kinds[i].member, json_string(name));
+    }
+    return names;
+}
+
 bool trace_step(struct trace *t, const char *stage, enum trace_verdict verdict, json_t *ids,
                 const char *format, ...)
 {
@@ -28,12 +54,19 @@ bool trace_step(struct trace *t, const char *stage, enum trace_verdict verdict, 
     va_start(args, format);
     json_t *reason = json_vsprintf(format, args);
     va_end(args);
-    json_t *step = json_pack("{s:s, s:s, s:o, s:o}", "stage", stage, "verdict", trace_verdict_name(verdict),
-                             "reason", reason, "resources", ids ? ids : json_object());
+    json_t *step =
+        json_pack("{s:s, s:s, s:o, s:o, s:o}", "stage", stage, "verdict", trace_verdict_name(verdict),
+                  "reason", reason, "resources", ids ? ids : json_object(), "names", names_of(t, ids));
     if (json_array_append_new(t->steps, step) != 0)
         rest_fail(t->call, 503, "%s", error_text(-ENOMEM));
     t->verdict = verdict;
     return verdict == TRACE_PASS;
+}
+
+void trace_detail(struct trace *t, const char *name, json_t *value)
+{
+    if (json_object_set_new(json_array_get(t->steps, json_array_size(t->steps) - 1), name, value) != 0)
+        rest_no_memory(t->call);
 }
 
 const char *trace_visible(const struct trace *t, int kind, const char *id)
@@ -41,6 +74,14 @@ const char *trace_visible(const struct trace *t, int kind, const char *id)
     const struct mirror_record *record = mirror_get(t->call->mirror, kind, id);
 
     return record && rest_sees(t->call, record) ? id : NULL;
+}
+
+const char *trace_name(const struct trace *t, int kind, const char *id)
+{
+    const char *name =
+        trace_visible(t, kind, id) ? record_text(mirror_get(t->call->mirror, kind, id)->message, "name") : "";
+
+    return name[0] ? name : id;
 }
 
 static const char *spell(const struct trace *t, struct ip address)
@@ -80,6 +121,33 @@ static bool check_up(struct trace *t, const Rs__NeutronPort *port)
         why = "The port is not ACTIVE.";
     return !why || trace_step(t, "port", TRACE_DROP,
                               json_pack("{s:s*}", "port_id", trace_visible(t, PORT, port->id)), "%s", why);
+}
+
+static bool is_physical(const struct trace *t, const char *network_id)
+{
+    const struct mirror_record *network = mirror_get(t->call->mirror, NETWORK, network_id);
+
+    return network && NETWORK_OF(network)->physical_network[0];
+}
+
+/* Takes `ids`. */
+static bool drop_unrouted(struct trace *t, json_t *ids, const char *why)
+{
+    trace_step(t, "route", TRACE_DROP, ids, "There is no route to %s%s.", spell(t, t->packet.destination),
+               why);
+    trace_detail(t, "cause", json_string("no_route"));
+    return false;
+}
+
+/* Networks may use the same addresses. A packet that ends on another one than the target's has missed the target. */
+static bool misses_target(struct trace *t, const char *network_id)
+{
+    if (!t->target || !trace_port_has(t->target, t->packet.destination, false) ||
+        strcmp(network_id, t->target->network_id) == 0)
+        return false;
+    drop_unrouted(t, json_pack("{s:s*}", "network_id", trace_visible(t, NETWORK, network_id)),
+                  " on the destination's network: a nearer network uses the same addresses");
+    return true;
 }
 
 /* --- Routes: the longest prefix wins. --- */
@@ -135,8 +203,7 @@ static bool follow(struct trace *t, const struct route *route, json_t *ids, stru
     char text[PREFIX_TEXT_MAX];
 
     if (!route->port)
-        return trace_step(t, "route", TRACE_DROP, ids, "There is no route to %s.",
-                          spell(t, t->packet.destination));
+        return drop_unrouted(t, ids, "");
     *ret = (struct hop){route->port->network_id, route->via};
     if (ip_equal(route->via, t->packet.destination))
         return trace_step(t, "route", TRACE_PASS, ids, "%s is directly connected.",
@@ -256,8 +323,9 @@ static bool cross_router(struct trace *t, const Rs__NeutronPort *in, struct hop 
     bool shut_out = inward && !floating && router->enable_snat && t->packet.destination.version == 4;
     for (const struct mirror_record *r = NULL; (r = router_port(t->call->mirror, router->id, r)) != NULL;) {
         if (trace_port_has(PORT_OF(r), t->packet.destination, false) && (!shut_out || PORT_OF(r) == in)) {
-            trace_step(t, "delivery", TRACE_PASS, json_pack("{s:s}", "router_id", router->id),
-                       "It reaches the router itself.");
+            if (!misses_target(t, PORT_OF(r)->network_id))
+                trace_step(t, "delivery", TRACE_PASS, json_pack("{s:s}", "router_id", router->id),
+                           "It reaches the router itself.");
             return false;
         }
         if (PORT_OF(r)->admin_state_up)
@@ -307,15 +375,68 @@ static const Rs__NeutronPort *neighbour(const struct trace *t, struct hop hop)
     return port ? PORT_OF(port) : NULL;
 }
 
+const Rs__NeutronPort *trace_open_gateway(const struct trace *t, const Rs__NeutronPort *port,
+                                          struct ip *ret_address)
+{
+    const struct mirror *mirror = t->call->mirror;
+
+    MIRROR_EACH_BY(r, mirror, PORT, "network_id", port->network_id) {
+        const struct mirror_record *router =
+            port_is_router(PORT_OF(r)) ? mirror_get(mirror, ROUTER, PORT_OF(r)->device_id) : NULL;
+        const struct mirror_record *gateway =
+            router ? mirror_get(mirror, PORT, ROUTER_OF(router)->gateway_port_id) : NULL;
+        if (!gateway || (t->packet.destination.version == 4 && ROUTER_OF(router)->enable_snat))
+            continue;
+        for (size_t i = 0; i < PORT_OF(gateway)->n_fixed_ips; i++)
+            if (ip_parse(PORT_OF(gateway)->fixed_ips[i]->ip, ret_address) &&
+                ret_address->version == t->packet.destination.version)
+                return PORT_OF(gateway);
+    }
+    return NULL;
+}
+
+/* The port that the packet is meant for. A machine outside may have the same address as another project's port. */
+static const Rs__NeutronPort *addressee(const struct trace *t)
+{
+    if (t->target || !t->sender)
+        return t->target;
+    MIRROR_EACH_BY(r, t->call->mirror, PORT, "fixed_ips.ip", spell(t, t->packet.destination))
+        if (rest_sees(t->call, r) && strcmp(PORT_OF(r)->project_id, t->sender->project_id) == 0)
+            return PORT_OF(r);
+    return NULL;
+}
+
+/* Leaving the cloud is success only for a packet that is meant for somebody outside. */
+static void leave_cloud(struct trace *t, struct hop hop)
+{
+    const Rs__NeutronPort *port = addressee(t);
+    bool outside = !port || is_physical(t, port->network_id);
+    json_t *ids = json_pack("{s:s*}", "network_id",
+                            trace_visible(t, NETWORK, outside ? hop.network_id : port->network_id));
+    struct ip gateway;
+
+    if (outside)
+        trace_step(t, "delivery", TRACE_PASS, ids, "It leaves the cloud toward %s.", spell(t, hop.address));
+    else if (trace_open_gateway(t, port, &gateway))
+        trace_step(t, "route", TRACE_UNKNOWN, ids,
+                   "It leaves the cloud toward %s, and comes back only if the outside routes %s to the "
+                   "destination's router.",
+                   spell(t, hop.address), spell(t, t->packet.destination));
+    else
+        drop_unrouted(
+            t, ids,
+            ": the packet leaves the cloud, and cannot come back to a private address. Connect both "
+            "subnets to one router, or send to a floating IP");
+}
+
 static void reach_nobody(struct trace *t, struct hop hop)
 {
-    const struct mirror_record *network = mirror_get(t->call->mirror, NETWORK, hop.network_id);
-    json_t *ids = json_pack("{s:s*}", "network_id", trace_visible(t, NETWORK, hop.network_id));
-
-    if (network && NETWORK_OF(network)->physical_network[0])
-        trace_step(t, "delivery", TRACE_PASS, ids, "It leaves the cloud toward %s.", spell(t, hop.address));
+    if (is_physical(t, hop.network_id))
+        leave_cloud(t, hop);
     else
-        trace_step(t, "delivery", TRACE_DROP, ids, "No port has the address %s.", spell(t, hop.address));
+        trace_step(t, "delivery", TRACE_DROP,
+                   json_pack("{s:s*}", "network_id", trace_visible(t, NETWORK, hop.network_id)),
+                   "No port has the address %s.", spell(t, hop.address));
 }
 
 static void reach_port(struct trace *t, const Rs__NeutronPort *port)
@@ -346,6 +467,8 @@ static void reach_port(struct trace *t, const Rs__NeutronPort *port)
 static void travel(struct trace *t, struct hop hop)
 {
     for (int i = 0; i < TRACE_HOPS_MAX; i++) {
+        if (ip_equal(hop.address, t->packet.destination) && misses_target(t, hop.network_id))
+            return;
         const Rs__NeutronPort *port = neighbour(t, hop);
         if (!port)
             reach_nobody(t, hop);
@@ -365,8 +488,9 @@ void trace_from_port(struct trace *t, const Rs__NeutronPort *port)
     struct hop hop = {.network_id = port->network_id};
 
     if (trace_port_has(port, t->packet.destination, false)) {
-        trace_step(t, "delivery", TRACE_PASS, json_pack("{s:s}", "port_id", port->id),
-                   "It does not leave the guest.");
+        if (!misses_target(t, port->network_id))
+            trace_step(t, "delivery", TRACE_PASS, json_pack("{s:s}", "port_id", port->id),
+                       "It does not leave the guest.");
         return;
     }
     offer_port(t, &best, port, NULL);

@@ -155,30 +155,6 @@ static int read_protocol(struct rest_call *call, struct trace_packet *packet)
     return packet->destination_port ? 0 : rest_fail(call, 400, "This protocol needs a port.");
 }
 
-/* An address that is not translated arrives at the gateway of its network's router. */
-static bool enter_by_router(struct trace *t, const Rs__NeutronPort *port)
-{
-    const struct mirror *mirror = t->call->mirror;
-    struct ip address;
-
-    MIRROR_EACH_BY(r, mirror, PORT, "network_id", port->network_id) {
-        const struct mirror_record *router =
-            port_is_router(PORT_OF(r)) ? mirror_get(mirror, ROUTER, PORT_OF(r)->device_id) : NULL;
-        const struct mirror_record *gateway =
-            router ? mirror_get(mirror, PORT, ROUTER_OF(router)->gateway_port_id) : NULL;
-        if (!gateway || (t->packet.destination.version == 4 && ROUTER_OF(router)->enable_snat))
-            continue;
-        for (size_t i = 0; i < PORT_OF(gateway)->n_fixed_ips; i++) {
-            if (ip_parse(PORT_OF(gateway)->fixed_ips[i]->ip, &address) &&
-                address.version == t->packet.destination.version) {
-                trace_from_outside(t, PORT_OF(gateway)->network_id, address);
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
 static int enter(struct trace *t, const struct end *destination)
 {
     struct rest_call *call = t->call;
@@ -201,9 +177,13 @@ static int enter(struct trace *t, const struct end *destination)
                    : rest_fail_as(call, 404, "PortNotFound",
                                   "Neither address belongs to a port or floating IP that you can see.");
     const struct mirror_record *network = mirror_get(call->mirror, NETWORK, port->network_id);
+    struct ip address;
+    const Rs__NeutronPort *gateway = trace_open_gateway(t, port, &address);
     if (network && NETWORK_OF(network)->physical_network[0])
         trace_from_outside(t, port->network_id, destination->address);
-    else if (!enter_by_router(t, port))
+    else if (gateway)
+        trace_from_outside(t, gateway->network_id, address);
+    else
         trace_step(
             t, "route", TRACE_DROP, json_pack("{s:s}", "port_id", port->id),
             "The source is outside the cloud, and the port has neither a floating IP nor a routed address.");
@@ -224,6 +204,8 @@ static int get(struct rest_call *call)
     t.packet = (struct trace_packet){.source = source.address, .destination = destination.address};
     if (read_protocol(call, &t.packet))
         return call->status;
+    t.sender = source.port;
+    t.target = destination.port;
     t.steps = json_array();
     if (source.port)
         trace_from_port(&t, source.port);

@@ -1,4 +1,5 @@
 /* The filters on a traced packet's way: port security, security groups with their contracts, and firewalls. */
+#include "base/text.h"
 #include "compute/network/firewall/firewall.h"
 #include "compute/network/rule.h"
 #include "compute/network/trace/trace.h"
@@ -9,7 +10,8 @@ enum {
     DHCP_SERVER = 67,
     DHCP_CLIENT = 68,
     DHCP6_CLIENT = 546,
-    DHCP6_SERVER = 547
+    DHCP6_SERVER = 547,
+    NAMES_BYTES_MAX = 16 * 1024 /* Of the groups in one reason. */
 };
 
 static bool covers(const char *text, struct ip address)
@@ -50,24 +52,136 @@ static bool is_remote(const struct mirror *mirror, const Rs__NeutronRule *rule, 
     return !rule->remote_ip_prefix[0] || covers(rule->remote_ip_prefix, address);
 }
 
-static bool rule_allows(const struct trace *t, const Rs__NeutronRule *rule, bool ingress)
+enum difference { SAME, OTHER_REMOTE, OTHER_ETHERTYPE, OTHER_PORT, OTHER_PROTOCOL, SEVERAL };
+
+/* How far the packet's port is from the rule's. */
+static int port_distance(const struct trace_packet *p, const Rs__NeutronRule *rule)
+{
+    if (!rule_has_ports(p->protocol) || !rule_has_ports(rule_protocol(rule->protocol)))
+        return 0;
+    if (rule->has_min && p->destination_port < rule->port_min)
+        return (int)rule->port_min - p->destination_port;
+    return rule->has_max && p->destination_port > rule->port_max ? p->destination_port - (int)rule->port_max
+                                                                 : 0;
+}
+
+static bool is_of_protocol(const struct trace_packet *p, const Rs__NeutronRule *rule)
+{
+    int protocol = rule_protocol(rule->protocol);
+    bool v6 = strcmp(rule->ethertype, "IPv6") == 0;
+
+    if (v6 && protocol == RULE_ICMP)
+        protocol = RULE_ICMPV6;
+    if (protocol != p->protocol)
+        return protocol == RULE_ANY;
+    return (protocol != RULE_ICMP && protocol != RULE_ICMPV6) ||
+           ((!rule->has_min || rule->port_min == (v6 ? ECHO_REQUEST_V6 : ECHO_REQUEST)) &&
+            (!rule->has_max || rule->port_max == 0));
+}
+
+/* What keeps a rule from allowing the packet. */
+static enum difference difference_of(const struct trace *t, const Rs__NeutronRule *rule, bool ingress)
 {
     const struct trace_packet *p = &t->packet;
-    int version = strcmp(rule->ethertype, "IPv6") == 0 ? 6 : 4, protocol = rule_protocol(rule->protocol);
+    enum difference found = SAME;
 
-    if (version == 6 && protocol == RULE_ICMP)
-        protocol = RULE_ICMPV6;
-    if ((strcmp(rule->direction, "ingress") == 0) != ingress || version != p->source.version ||
-        (protocol != RULE_ANY && protocol != p->protocol))
-        return false;
-    if ((protocol == RULE_ICMP || protocol == RULE_ICMPV6) &&
-        ((rule->has_min && rule->port_min != (version == 4 ? ECHO_REQUEST : ECHO_REQUEST_V6)) ||
-         (rule->has_max && rule->port_max != 0)))
-        return false;
-    if (rule_has_ports(protocol) && ((rule->has_min && p->destination_port < rule->port_min) ||
-                                     (rule->has_max && p->destination_port > rule->port_max)))
-        return false;
-    return is_remote(t->call->mirror, rule, ingress ? p->source : p->destination);
+    if ((strcmp(rule->direction, "ingress") == 0) != ingress)
+        return SEVERAL;
+    if ((strcmp(rule->ethertype, "IPv6") == 0) != (p->source.version == 6))
+        found = OTHER_ETHERTYPE;
+    if (!is_of_protocol(p, rule))
+        found = found ? SEVERAL : OTHER_PROTOCOL;
+    if (port_distance(p, rule))
+        found = found ? SEVERAL : OTHER_PORT;
+    if (found != SEVERAL && !is_remote(t->call->mirror, rule, ingress ? p->source : p->destination))
+        found = found ? SEVERAL : OTHER_REMOTE;
+    return found;
+}
+
+/* Of the rules that differ from the packet in one thing, the one that its author most likely meant for it. */
+struct nearest {
+    const Rs__NeutronRule *rule;
+    const char *group;
+    enum difference difference;
+    int rank;
+};
+
+/* A rule for the packet's port comes first, then those for the closest ports, then those that name no port. */
+static void offer_rule(const struct trace *t, struct nearest *best, struct nearest rule)
+{
+    bool names_ports = rule.rule->has_min && rule_has_ports(t->packet.protocol) &&
+                       rule_has_ports(rule_protocol(rule.rule->protocol));
+
+    rule.rank =
+        (names_ports ? port_distance(&t->packet, rule.rule) : UINT16_MAX) * SEVERAL + (int)rule.difference;
+    if (rule.difference != SEVERAL && (!best->rule || rule.rank < best->rank) &&
+        trace_visible(t, SECURITY_GROUP, rule.group))
+        *best = rule;
+}
+
+/* Such as "IPv4 tcp 80-81 from 10.0.0.0/8". */
+static const char *spell_rule(const struct trace *t, const Rs__NeutronRule *rule)
+{
+    struct arena *arena = t->call->arena;
+    const char *ports = "", *remote = rule->remote_ip_prefix[0] ? rule->remote_ip_prefix : "anywhere";
+
+    if (rule->has_min)
+        ports = arena_printf(arena, " %d", (int)rule->port_min);
+    if (rule->has_min && rule->has_max && rule->port_max != rule->port_min)
+        ports =
+            arena_printf(arena, " %d%s%d", (int)rule->port_min,
+                         rule_has_ports(rule_protocol(rule->protocol)) ? "-" : " code ", (int)rule->port_max);
+    if (rule->remote_group_id[0])
+        remote =
+            arena_printf(arena, "the group \"%s\"", trace_name(t, SECURITY_GROUP, rule->remote_group_id));
+    if (rule->remote_address_group_id[0])
+        remote = arena_printf(arena, "the address group \"%s\"",
+                              trace_name(t, ADDRESS_GROUP, rule->remote_address_group_id));
+    return rest_str(t->call, arena_printf(arena, "%s %s%s %s %s", rule->ethertype,
+                                          rule->protocol[0] ? rule->protocol : "of any protocol",
+                                          rest_str(t->call, ports),
+                                          strcmp(rule->direction, "ingress") == 0 ? "from" : "to",
+                                          rest_str(t->call, remote)));
+}
+
+static bool drop_by_groups(struct trace *t, const Rs__NeutronPort *port, const char *way, struct nearest near)
+{
+    static const char *const differences[] = {[OTHER_REMOTE] = "remote",
+                                              [OTHER_ETHERTYPE] = "ethertype",
+                                              [OTHER_PORT] = "port",
+                                              [OTHER_PROTOCOL] = "protocol"};
+    struct arena *arena = t->call->arena;
+    json_t *ids = json_pack("{s:s}", "port_id", port->id), *checked = json_array();
+    const char *hint = "";
+    struct text names = {.limit = NAMES_BYTES_MAX};
+
+    for (size_t i = 0; i < port->n_security_groups; i++) {
+        const char *id = trace_visible(t, SECURITY_GROUP, port->security_groups[i]);
+        const char *name = id ? trace_name(t, SECURITY_GROUP, id) : NULL;
+        text_add(&names, slice_str(i ? ", " : ""));
+        text_add(&names, slice_str(id ? rest_str(t->call, arena_printf(arena, "\"%s\"", name))
+                                      : "one of another project"));
+        if (id)
+            json_array_append_new(checked, json_pack("{s:s, s:s}", "id", id, "name", name));
+    }
+    if (near.rule)
+        hint = rest_str(t->call, arena_printf(arena, " The nearest, in \"%s\", allows %s: its %s differs.",
+                                              trace_name(t, SECURITY_GROUP, near.group),
+                                              spell_rule(t, near.rule), differences[near.difference]));
+    if (port->n_security_groups == 0)
+        trace_step(t, "security_group", TRACE_DROP, ids, "The port has no security group to allow %s.", way);
+    else
+        trace_step(
+            t, "security_group", TRACE_DROP, ids, "No rule of the port's security groups (%s) allows %s.%s",
+            names.failed ? "too many to name" : rest_str(t->call, arena_str(arena, text_slice(&names))), way,
+            hint);
+    text_done(&names);
+    trace_detail(t, "security_groups", checked);
+    if (near.rule)
+        trace_detail(t, "nearest_rule",
+                     json_pack("{s:s, s:s, s:s}", "id", near.rule->id, "security_group_id", near.group,
+                               "differs", differences[near.difference]));
+    return false;
 }
 
 static bool allowed_by(struct trace *t, const Rs__NeutronPort *port, const Rs__NeutronRule *rule,
@@ -79,7 +193,8 @@ static bool allowed_by(struct trace *t, const Rs__NeutronPort *port, const Rs__N
     json_t *ids = json_pack("{s:s, s:s, s:s}", "port_id", port->id, "security_group_id", group,
                             "security_group_rule_id", rule->id);
     if (!rule->policy_rule_set_id[0])
-        return trace_step(t, "security_group", TRACE_PASS, ids, "A rule allows %s.", rule->direction);
+        return trace_step(t, "security_group", TRACE_PASS, ids, "A rule of \"%s\" allows %s: %s.",
+                          trace_name(t, SECURITY_GROUP, group), rule->direction, spell_rule(t, rule));
     json_object_set_new(ids, "policy_rule_set_id", json_string(rule->policy_rule_set_id));
     json_object_set_new(ids, "policy_rule_id", json_string(rule->policy_rule_id));
     return trace_step(t, "contract", TRACE_PASS, ids, "A contract between the two groups allows it.");
@@ -107,6 +222,7 @@ bool trace_port_filters(struct trace *t, const Rs__NeutronPort *port, bool ingre
 {
     const struct trace_packet *p = &t->packet;
     const char *policy_group = NULL;
+    struct nearest nearest = {0};
 
     if (!port->port_security)
         return trace_step(t, "port_security", TRACE_PASS, json_pack("{s:s}", "port_id", port->id),
@@ -120,18 +236,21 @@ bool trace_port_filters(struct trace *t, const Rs__NeutronPort *port, bool ingre
     for (size_t g = 0; g < port->n_security_groups; g++) {
         const char *id = port->security_groups[g];
         const struct mirror_record *group = mirror_get(t->call->mirror, SECURITY_GROUP, id);
-        for (size_t i = 0; group && i < SECURITY_GROUP_OF(group)->n_rules; i++)
-            if (rule_allows(t, SECURITY_GROUP_OF(group)->rules[i], ingress))
-                return allowed_by(t, port, SECURITY_GROUP_OF(group)->rules[i], id);
+        for (size_t i = 0; group && i < SECURITY_GROUP_OF(group)->n_rules; i++) {
+            const Rs__NeutronRule *rule = SECURITY_GROUP_OF(group)->rules[i];
+            enum difference difference = difference_of(t, rule, ingress);
+            if (difference == SAME)
+                return allowed_by(t, port, rule, id);
+            offer_rule(t, &nearest, (struct nearest){.rule = rule, .group = id, .difference = difference});
+        }
         if (trace_visible(t, GBP_GROUP, id))
             policy_group = id;
     }
-    json_t *ids = json_pack("{s:s, s:s*}", "port_id", port->id, "policy_target_group_id", policy_group);
-    if (policy_group)
-        return trace_step(t, "contract", TRACE_DROP, ids,
-                          "No contract of the policy target group allows it.");
-    return trace_step(t, "security_group", TRACE_DROP, ids,
-                      "No rule of the port's security groups allows %s.", ingress ? "ingress" : "egress");
+    if (!policy_group)
+        return drop_by_groups(t, port, ingress ? "ingress" : "egress", nearest);
+    return trace_step(t, "contract", TRACE_DROP,
+                      json_pack("{s:s, s:s}", "port_id", port->id, "policy_target_group_id", policy_group),
+                      "No contract of the policy target group allows it.");
 }
 
 /* --- Firewalls. --- */

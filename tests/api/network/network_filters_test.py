@@ -8,7 +8,8 @@ from testkit.cloud import Report, check, until
 from testkit.guest_net import usable
 from testkit.network_lab import Switch
 from testkit.packet_lab import OUTSIDE, Firewall, PacketLab, Probe, Routed, Tiers
-from testkit.trace_checks import test_trace_command, test_trace_random, test_trace_routes, trace
+from testkit.trace_checks import (test_trace_command, test_trace_random, test_trace_routes, test_trace_rules,
+                                  test_trace_same_addresses, trace)
 
 report = Report()
 
@@ -135,7 +136,7 @@ def test_group_policy(lab, *_):
 
 TESTS = [test_firewall_rules, test_firewall_reject, test_firewall_floating, test_firewall_established,
          test_firewall_restart, test_dscp, test_group_policy, test_trace_random, test_trace_routes,
-         test_trace_command]
+         test_trace_same_addresses, test_trace_rules, test_trace_command]
 
 
 def main():

@@ -2,10 +2,12 @@
 import json
 import os
 import random
+import select
+import socket
 import subprocess
 import urllib.parse
 
-from testkit.cloud import PROGRAM, check
+from testkit.cloud import PROGRAM, check, until
 from testkit.packet_lab import OUTSIDE, Probe
 
 PORTS = 22, 80, 81, 443
@@ -102,7 +104,7 @@ def test_trace_random(lab, net, wall):
 
 
 def test_trace_routes(lab, net, wall):
-    """the trace follows extra routes through a second router, and finds a loop"""
+    """the trace finds no route to a guest behind a second router, then follows extra routes, and finds a loop"""
     neutron = lab.neutron
     far_router, network = neutron.create('router'), neutron.create('network')
     subnet = neutron.create('subnet', network_id=network['id'], ip_version=4, cidr='10.6.0.0/24')
@@ -115,12 +117,59 @@ def test_trace_routes(lab, net, wall):
     wall.set('ingress', wall.rule('allow'))
     wall.set('egress', wall.rule('allow'))
     probe = Probe(net.b, far.ip, 'udp', 9)
-    check('leaves the cloud' in trace(lab, probe)['steps'][-1]['reason'])
+    listener = lab.site.enter_context(lab.socket(far, socket.AF_INET, socket.SOCK_DGRAM))
+    listener.bind(('', 9))
+    for snat, verdict in (False, 'unknown'), (True, 'drop'):
+        lab.update('routers', 'router', far_router,
+                   external_gateway_info={'network_id': lab.public(), 'enable_snat': snat})
+        check(trace(lab, probe)['verdict'] == verdict, trace(lab, probe))
+    lab.expect([probe], [])
+    check(not select.select([listener], [], [], 0)[0], 'it is the outside that gets the packet')
+    for destination in far.ip, far.port['id']:
+        done = command(lab, net.b.ip, destination, '--protocol', 'udp', '--port', '9')
+        check(done.returncode == 3 and 'no route to ' + far.ip in done.stdout, done)
+    lab.update('routers', 'router', far_router, external_gateway_info=None)
+    check(trace(lab, probe)['steps'][-1]['cause'] == 'no_route')
     for router, nexthop in (net.router, link['fixed_ips'][0]['ip_address']), (far_router, '10.5.1.1'):
         lab.update('routers', 'router', router, routes=[{'destination': '10.6.0.0/16', 'nexthop': nexthop}])
-    lab.expect([probe], [])
+    until('the guest gets no packet',
+          lambda: lab.arrivals([probe], [probe]) and select.select([listener], [], [], 0)[0], 20)
     check(trace(lab, probe)['steps'][-1]['resources'] == {'port_id': far.port['id']})
     check('loop' in trace(lab, probe._replace(address='10.6.9.9'))['steps'][-1]['reason'])
+
+
+def test_trace_same_addresses(lab, net, _):
+    """a packet that reaches the same address on another network has not reached its destination"""
+    network = lab.neutron.create('network')
+    lab.neutron.create('subnet', network_id=network['id'], ip_version=4, cidr='10.5.0.0/16')
+    for address in net.a.ip, net.b.ip, '10.5.1.1':
+        twin = lab.neutron.create('port', network_id=network['id'], fixed_ips=[{'ip_address': address}])
+        done = command(lab, net.b.port['id'], twin['id'], '--port', '80')
+        check(done.returncode == 3 and 'uses the same addresses' in done.stdout, done)
+        lab.neutron.delete('ports/' + twin['id'])
+
+
+def test_trace_rules(lab, net, _):
+    """the trace names the groups that it checked, and the rule that allows or nearly does"""
+    web, empty = (lab.neutron.create('security_group', name=name) for name in ('web %s 한', 'empty'))
+
+    def rule(protocol, port, **more):
+        return lab.neutron.create('security_group_rule', security_group_id=web['id'], direction='ingress',
+                                  protocol=protocol, port_range_min=port, port_range_max=port, **more)['id']
+
+    rule(None, None, remote_group_id=empty['id'])
+    http, dns, six = rule('tcp', 80), rule('udp', 53), rule('tcp', 25, ethertype='IPv6')
+    sql = rule('tcp', 82, remote_ip_prefix='10.99.0.0/16')
+    lab.update('ports', 'port', net.a.port, security_groups=[web['id'], empty['id']])
+    for port, nearest, differs in ((81, http, 'port'), (53, dns, 'protocol'), (25, six, 'ethertype'),
+                                   (82, sql, 'remote')):
+        step = trace(lab, Probe(net.b, net.a.ip, 'tcp', port))['steps'][-1]
+        check(step['nearest_rule'] == {'id': nearest, 'security_group_id': web['id'], 'differs': differs}, step)
+        check({g['id']: g['name'] for g in step['security_groups']} == {g['id']: g['name'] for g in (web, empty)}, step)
+    said = command(lab, net.b.ip, net.a.ip, '--port', '82').stdout
+    check('"empty"' in said and 'in "web %s 한", allows IPv4 tcp 82 from 10.99.0.0/16' in said, said)
+    said = command(lab, net.b.ip, net.a.ip, '--port', '80').stdout
+    check('allows ingress: IPv4 tcp 80 from anywhere' in said and f'{web["id"]} {web["name"]}' in said, said)
 
 
 def test_trace_command(lab, net, wall):
