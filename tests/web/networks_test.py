@@ -4,37 +4,13 @@ import json
 from pathlib import Path
 
 from harness import awkward, check, main
-from tenant import Things, create, do, follow, only_looks, remove
+from tenant import Office, Things, create, do, follow, neutron, only_looks, remove, run_trace
 from testkit.cloud import make_ca
 from testkit.keystone import request
 
 
-def neutron(site, path, key):
-    return Things(site, 'network', '/' + path, key)
-
-
 def octavia(site, path, key):
     return Things(site, 'load-balancer', '/v2/lbaas/' + path, key)
-
-
-class Office:
-    """A subnet behind a router with a gateway, and a port in it."""
-
-    def __init__(self, site, name, number):
-        networks = neutron(site, 'networks', 'network')
-        self.cidr, self.name = f'10.{number}.0.0/24', name
-        self.network = networks.create(name=name)
-        self.subnet = neutron(site, 'subnets', 'subnet').create(
-            network_id=self.network['id'], cidr=self.cidr, ip_version=4
-        )
-        outside = {'network_id': networks.named('public')['id']}
-        self.router = neutron(site, 'routers', 'router').create(name=name, external_gateway_info=outside)
-        self.gateway = self.router['external_gateway_info']['external_fixed_ips'][0]['ip_address']
-        self.interface = site.api.call(
-            'PUT', 'network', f'/routers/{self.router["id"]}/add_router_interface', {'subnet_id': self.subnet['id']}
-        )['port_id']
-        self.port = neutron(site, 'ports', 'port').create(network_id=self.network['id'], name=name + ' port')
-        self.address = self.port['fixed_ips'][0]['ip_address']
 
 
 def networks_and_routers(site):
@@ -62,8 +38,12 @@ def networks_and_routers(site):
     for cidr in '10.7.0.0/24', 'fd00:7::/64':
         do(browser, gate, '@routers.addSubnet', subnet=cidr)
     router = routers.named(gate)
-    check(router['external_gateway_info'] and len(ports.all('?device_id=' + router['id'])) == 3)
     browser.row_says(gate, 'fd00:7::/64')
+    browser.act(gate, '@routers.addSubnet')
+    browser.find('dialog select[aria-busy=false]')
+    check('10.7.0.0/24' not in browser.find('dialog').text, 'a connected subnet is offered')
+    browser.cancel()
+    check(router['external_gateway_info'] and len(ports.all('?device_id=' + router['id'])) == 3)
     browser.audit('routers')
     browser.open('networks')
     browser.until('the router in the drawing', lambda: 'gate' in browser.find('.topology svg').text)
@@ -142,7 +122,13 @@ def floating_ips(site):
     create(browser, '@floating.create')
     [made] = floating.all()
     address = made['floating_ip_address']
-    do(browser, address, '@floating.connect', port=office.address)
+    island = neutron(site, 'networks', 'network').create(name='island')
+    neutron(site, 'subnets', 'subnet').create(network_id=island['id'], cidr='10.18.0.0/24', ip_version=4)
+    neutron(site, 'ports', 'port').create(network_id=island['id'], name='unrouted')
+    browser.act(address, '@floating.connect')
+    browser.fill(port=office.address)
+    check('unrouted' not in browser.find('dialog').text, 'a port without a router is offered')
+    browser.submit()
     check(floating.get(made)['port_id'] == office.port['id'])
     browser.row_says(address, 'front')
     browser.audit('floating')
@@ -270,13 +256,6 @@ def in_pool(browser, pool, action):
         return entry and browser.hit(entry)
 
     browser.until(action, attempt)
-
-
-def run_trace(browser, **values):
-    browser.open('trace')
-    browser.fill(**values)
-    browser.click('Trace', 'main button')
-    return browser.find('.tracing h2').text
 
 
 def firewalls(site):

@@ -13,8 +13,10 @@ def glance(site):
     return Things(site, 'image', '/images', None)
 
 
-def new_image(site, name, data, disk_format='raw'):
-    image = glance(site).create(name=name, disk_format=disk_format, container_format='bare', os_shutdown_timeout='1')
+def new_image(site, name, data, disk_format='raw', **properties):
+    image = glance(site).create(
+        name=name, disk_format=disk_format, container_format='bare', os_shutdown_timeout='1', **properties
+    )
     site.api.call('PUT', 'image', f'/images/{image["id"]}/file', data, {'Content-Type': 'application/octet-stream'})
     return image
 

@@ -2,12 +2,13 @@
 """Servers, on two hosts. One runs the tiny Linux guest; the others have one sector, which boots at once."""
 import hashlib
 import os
+import subprocess
 
 from selenium.webdriver.common.keys import Keys
 
-from harness import Report, awkward, check, run_tests, site_of
+from harness import Api, Report, awkward, check, run_tests, site_of
 from servers_page import BOOT_S, act, glance, new_image, next_step, nova, reaches, screen_text, show
-from tenant import Things, create, do, follow, only_looks, remove
+from tenant import Office, Things, create, do, fail_each, follow, inventory, neutron, only_looks, remove, run_trace
 from testkit import exports, guest_vm, images
 from testkit.machines import Machines
 
@@ -72,12 +73,16 @@ def launch(site):
     browser.fill(login='root')
     [floating] = site.api.get('network', '/floatingips')['floatingips']
     browser.sees('chmod 600 first.pem && ssh -i first.pem root@' + floating['floating_ip_address'])
+    show(site, server)
+    browser.fill(login='admin')
+    browser.sees('chmod 600 first.pem && ssh -i first.pem admin@' + floating['floating_ip_address'])
     for path, body, reason in (
         ('/ports/' + floating['port_id'], {'port': {'security_groups': []}}, 'Add a rule for TCP port 22'),
         ('/floatingips/' + floating['id'], {'floatingip': {'port_id': None}}, 'has no floating IP'),
     ):
         site.api.call('PUT', 'network', path, body)
         browser.sees(reason)
+        browser.find('.caution a')
         check('ssh ' not in browser.text())
 
 
@@ -101,7 +106,11 @@ def clone(site):
     do(browser, None, '@servers.tags', tags=f'{tags[0]}, web,, web')
     do(browser, None, '@servers.notes', notes=awkward('two\nlines'))
     browser.sees(awkward('two\nlines'))
-    do(browser, None, '@servers.clone', name='twin')
+    browser.act(None, '@servers.clone')
+    browser.fill(name='failed twin')
+    fail_each(site, 2)
+    browser.fill(name='twin')
+    browser.submit()
     browser.find('h1', 'twin')
     twin = reaches(site, 'twin', 'ACTIVE')
     site.until('no point', lambda: not site.api.get('compute', '/recovery-points')['recovery_points'])
@@ -222,7 +231,10 @@ def changes(site):
     remove(browser, address, '@server.detachNetwork')
     nova(site).becomes(server, addresses={})
     browser.open('policy')
-    do(browser, 'tier', '@policy.addServer', server=server['name'])
+    browser.act('tier', '@policy.addServer')
+    browser.fill(server=server['name'])
+    fail_each(site, 2)
+    browser.submit()
     [target] = site.api.get('network', '/grouppolicy/policy_targets')['policy_targets']
     check(site.api.get('network', '/ports/' + target['port_id'])['port']['device_id'] == server['id'])
 
@@ -329,6 +341,8 @@ def install_from_iso(site):
     next_step(browser, net='Policy group')
     browser.sees('The ISO becomes a CD-ROM')
     next_step(browser)
+    browser.fill(name='failed installation', key='None')
+    fail_each(site, 5, lambda: browser.click('Create', 'form button'))
     browser.fill(name=name)
     browser.click('Create', 'form button')
     browser.sees('run the installer', 120)
@@ -360,7 +374,7 @@ def machine_import(site):
     disks = dict.fromkeys(('a.vmdk', 'b.vmdk'), exports.converted(site.file('boot', guest_vm.small_image())))
     browser.open('servers')
 
-    def plan(file, stored=None):
+    def plan(file, name, stored=None):
         browser.press('@servers.import')
         data = exports.ova(exports.vmware([*disks]), disks, stored=stored)
         browser.fill(files=site.file(file, data), name=name, flavor='m1.nano')
@@ -369,17 +383,22 @@ def machine_import(site):
         browser.fill(nic1='moved in')
         browser.sees('each port gets a new address')
 
-    plan('damaged.ova', {'b.vmdk': disks['b.vmdk'][:-1] + b'x'})
+    plan('damaged.ova', 'mistyped', {'b.vmdk': disks['b.vmdk'][:-1] + b'x'})
     browser.send()
-    browser.sees('does not match the manifest')
     browser.sees('GiB, uploaded')
+    browser.fill(name=name)
+    browser.until('a plan without uploads', lambda: 'GiB, uploaded' not in browser.text())
+    browser.send()
+    browser.sees('GiB, uploaded')
+    browser.sees('does not match the manifest')
+    check(not [image for image in glance(site).all() if 'mistyped' in image['name']], 'the first uploads are left')
     browser.picture('import-stopped')
     check(site.api.named('image', '/images', f'Import of {name}: vmdisk1'))
     browser.press('@servers.importDiscard')
     browser.until('the plan has no uploads', lambda: 'GiB, uploaded' not in browser.text())
     check(not site.api.named('image', '/images', f'Import of {name}: vmdisk1'))
     browser.cancel()
-    plan('web.ova')
+    plan('web.ova', name)
     browser.submit(seconds=BOOT_S)
     server = reaches(site, name, 'ACTIVE')
     browser.find('h1', name)
@@ -460,6 +479,135 @@ def real_guest(site):
     check(not site.api.named('network', '/ports', 'first'))
 
 
+# Sends the page's request for a server, and loses the answer.
+LOSE_ANSWER = '''const send = window.fetch
+window.fetch = async (url, options) => {
+    const answer = await send(url, options)
+    if (options?.method !== 'POST' || !url.endsWith('/servers')) return answer
+    window.fetch = send
+    throw new TypeError('lost')
+}'''
+
+
+def launch_retry(site):
+    """Every change fails once, the last one by the real quota. The retry has other choices, and loses its answer."""
+    browser, member = site.browser, Api(site.api.port).log_in(*site.user('member'), 'admin')
+    quota, subnets = '/os-quota-sets/' + site.api.project, {}
+    for number, name in enumerate(('island', 'closed in'), 40):
+        network = neutron(site, 'networks', 'network').create(name=name)
+        subnets[name] = neutron(site, 'subnets', 'subnet').create(
+            network_id=network['id'], cidr=f'10.{number}.0.0/24', ip_version=4
+        )
+    router = neutron(site, 'routers', 'router').create(name='without a gateway')
+    site.api.call('PUT', 'network', f'/routers/{router["id"]}/add_router_interface',
+                  {'subnet_id': subnets['closed in']['id']})
+    kept = cinder(site).becomes(cinder(site).create(name='kept', size=1), status='available')
+    has_group = neutron(site, 'security-groups', None).named('ssh-and-ping')
+    new_image(site, 'retried', guest_vm.small_image())
+
+    def press_create():
+        browser.click('Create', 'form button')
+
+    def choose(volume, network):
+        """From the first step to the last."""
+        next_step(browser, **volume)
+        next_step(browser, **network)
+        browser.click('m1.nano', 'label')
+        next_step(browser)
+        browser.find('[name=script]')
+
+    def choose_again(volume, network):
+        for _ in range(3):
+            browser.press('@launch.back')
+        choose(volume, network)
+
+    browser.open('images')
+    browser.act('retried', '@images.launch')
+    choose(dict(volumeName='wrong', size=1), dict(net='A new network', network='wrong', cidr='10.42.0.0/24'))
+    browser.fill(name='retried', key='A new key pair')
+    before = fail_each(site, 8 if has_group else 13, press_create)
+    site.api.call('PUT', 'compute', quota, {'quota_set': {'instances': len(nova(site).all())}})
+    try:
+        for disk in dict(volumeName='wrong too'), dict(disk='An existing volume', volume='kept'):
+            choose_again(disk, {})
+            press_create()
+            browser.until('the refusal', lambda: 'quota' in browser.find('.trouble').text.lower())
+            check(inventory(site) == before, inventory(site) ^ before)
+    finally:
+        site.api.call('DELETE', 'compute', quota)
+    check(cinder(site).get(kept)['status'] == 'available')
+
+    for network, why in (
+        (dict(router=False), 'has no router'),
+        (dict(router=True, cidr='fd00:42::/64'), 'is IPv6'),
+        (dict(net='An existing network', subnetId='closed in'), 'has no gateway'),
+        (dict(subnetId='island'), 'has no router'),
+    ):
+        choose_again(dict(disk='A new volume', volumeName='right', size=2), network)
+        browser.sees(why)
+        check('Give it a floating IP' not in browser.text())
+    browser.audit('launch-unrouted')
+    browser.fill(open=False)
+    browser.js(LOSE_ANSWER)
+    press_create()
+    browser.sees('Show it in the list', 120)
+    server = reaches(site, 'retried', 'ACTIVE', key_name='retried', security_groups=[{'name': 'default'}])
+    [port], volume = neutron(site, 'ports', None).all('?device_id=' + server['id']), cinder(site).named('right')
+    check(inventory(site) - before == {('servers', server['id']), ('ports', port['id']), ('volumes', volume['id'])})
+    check([ip['subnet_id'] for ip in port['fixed_ips']] == [subnets['island']['id']], port)
+    check(volume['size'] == 2 and volume['attachments'][0]['server_id'] == server['id'], volume)
+    path = site.file('retried.pem', site.downloaded('retried.pem'))
+    os.chmod(path, 0o600)
+    public = subprocess.run(['ssh-keygen', '-y', '-f', path], capture_output=True, text=True, check=True).stdout
+    check(public.split()[1] in member.get('compute', '/os-keypairs/retried')['keypair']['public_key'])
+    site.api.call('DELETE', 'compute', '/servers/' + server['id'])
+
+
+def ssh_and_trace(site):
+    """Of two servers behind separate routers. One starts from a volume, and has another user's key pair."""
+    browser, name = site.browser, awkward('web')
+    east, west = Office(site, 'east', 43), Office(site, 'west', 44)
+    group = neutron(site, 'security-groups', 'security_group').create(name=name)
+    neutron(site, 'security-group-rules', 'security_group_rule').create(
+        security_group_id=group['id'], direction='ingress', protocol='tcp', port_range_min=22, port_range_max=22
+    )
+    groups = [*west.port['security_groups'], group['id']]
+    site.api.call('PUT', 'network', '/ports/' + west.port['id'], {'port': {'security_groups': groups}})
+    site.api.call('POST', 'compute', '/os-keypairs', {'keypair': {'name': 'of the admin'}})
+    image = new_image(site, 'traced', guest_vm.small_image(), os_admin_user='rocky')['id']
+    volume = dict(boot_index=0, source_type='image', uuid=image, destination_type='volume', volume_size=1)
+    for office, disk in (east, {'imageRef': image}), (west, {'block_device_mapping_v2': [volume]}):
+        nova(site).create(name=office.name, flavorRef=site.api.named('compute', '/flavors', 'm1.nano')['id'],
+                          key_name='of the admin', networks=[{'port': office.port['id']}], **disk)
+    floating = neutron(site, 'floatingips', 'floatingip').create(
+        floating_network_id=west.router['external_gateway_info']['network_id'], port_id=west.port['id']
+    )['floating_ip_address']
+    show(site, reaches(site, 'west', 'ACTIVE'))
+    browser.sees('ssh rocky@' + floating)
+    browser.audit('server-ssh')
+    for office in east, west:
+        neutron(site, 'ports', 'port').becomes(office.port, status='ACTIVE')
+
+    def last_steps(destination, port):
+        query = f'source={east.port["id"]}&destination={destination}&port={port}'
+        return site.api.get('network', '/network-trace?' + query)['network_trace']['steps'][-2:]
+
+    check('dropped: no route' in run_trace(browser, source='east', destination='west', port=22), browser.text())
+    check(last_steps(west.port['id'], 22)[1]['verdict'] == 'drop')
+    browser.picture('trace-unrouted')
+    check('dropped' in run_trace(browser, destination='Another address', destinationAddress=floating, port=23))
+    browser.find('.trace a', 'default')
+    browser.sees(f'The nearest rule is for another port: {name}')
+    browser.sees('in tcp 22 (IPv4, 0.0.0.0/0)')
+    check(last_steps(floating, 23)[1]['nearest_rule']['security_group_id'] == group['id'])
+    browser.audit('trace-closed')
+    check('passes' in run_trace(browser, port=22))
+    browser.sees(f'This rule allows the packet: {name}')
+    check(last_steps(floating, 22)[0]['names']['security_group_id'] == name)
+    follow(browser, name)
+    browser.find('h1', name)
+
+
 if __name__ == '__main__':
     check(os.geteuid() == 0, 'servers need root')
     report = Report()
@@ -468,7 +616,7 @@ if __name__ == '__main__':
             report,
             site,
             [launch, power, log_and_consoles, changes, administration, install_from_iso, machine_import, raw_import,
-             real_guest, clone],
+             real_guest, clone, launch_retry, ssh_and_trace],
             'member',
         )
     report.exit()

@@ -79,3 +79,76 @@ class Things:
 
     def goes(self, thing):
         self.site.until(f'the end of {thing["id"]}', lambda: all(other['id'] != thing['id'] for other in self.all()))
+
+
+def neutron(site, path, key):
+    return Things(site, 'network', '/' + path, key)
+
+
+class Office:
+    """A subnet behind a router with a gateway, and a port in it."""
+
+    def __init__(self, site, name, number):
+        networks = neutron(site, 'networks', 'network')
+        self.cidr, self.name = f'10.{number}.0.0/24', name
+        self.network = networks.create(name=name)
+        self.subnet = neutron(site, 'subnets', 'subnet').create(
+            network_id=self.network['id'], cidr=self.cidr, ip_version=4
+        )
+        outside = {'network_id': networks.named('public')['id']}
+        self.router = neutron(site, 'routers', 'router').create(name=name, external_gateway_info=outside)
+        self.gateway = self.router['external_gateway_info']['external_fixed_ips'][0]['ip_address']
+        self.interface = site.api.call(
+            'PUT', 'network', f'/routers/{self.router["id"]}/add_router_interface', {'subnet_id': self.subnet['id']}
+        )['port_id']
+        self.port = neutron(site, 'ports', 'port').create(network_id=self.network['id'], name=name + ' port')
+        self.address = self.port['fixed_ips'][0]['ip_address']
+
+
+def run_trace(browser, **values):
+    browser.open('trace')
+    browser.fill(**values)
+    browser.click('Trace', 'main button')
+    return browser.find('.tracing h2').text
+
+
+# Refuses the page's change of this number, and sends all other requests.
+REFUSE_CHANGE = '''const send = window.fetch, number = arguments[0]
+let count = 0
+window.fetch = async (url, options) => {
+    if ((options?.method ?? 'GET') === 'GET' || ++count < number) return send(url, options)
+    window.fetch = send
+    return Response.json({ message: `Change ${number} is refused.` }, { status: 409 })
+}'''
+OWNED = {
+    'network': 'networks subnets routers floatingips security-groups security-group-rules vpn/vpnservices '
+    'vpn/ikepolicies vpn/ipsecpolicies vpn/endpoint-groups vpn/ipsec-site-connections fwaas/firewall_groups '
+    'fwaas/firewall_rules grouppolicy/policy_targets grouppolicy/policy_actions grouppolicy/policy_classifiers '
+    'grouppolicy/policy_rules grouppolicy/policy_rule_sets grouppolicy/policy_target_groups ports',
+    'load-balancer': 'v2/lbaas/loadbalancers',
+    'image': 'images',
+    'volume': 'volumes',
+    'compute': 'servers',
+}
+
+
+def inventory(site):
+    """(collection, ID) of all that forms make. DHCP ports come and go by themselves."""
+    return {
+        (path, thing['id'])
+        for service, paths in OWNED.items()
+        for path in paths.split()
+        for thing in Things(site, service, '/' + path, None).all()
+        if thing.get('device_owner') != 'network:dhcp'
+    }
+
+
+def fail_each(site, changes, send=None):
+    """Sends the form once for each of its changes, which is refused then. No try may leave anything."""
+    before = inventory(site)
+    for number in range(1, changes + 1):
+        site.browser.js(REFUSE_CHANGE, number)
+        (send or site.browser.send)()
+        site.browser.sees(f'Change {number} is refused.')
+        site.browser.until(f'nothing left by change {number}', lambda: inventory(site) == before)
+    return before

@@ -11,6 +11,7 @@ export interface BalancerPart extends Resource {
 export interface LoadBalancer extends BalancerPart {
     vip_address: string
     vip_port_id: string
+    vip_subnet_id: string
     listeners: { id: string }[]
     status_reason?: string // Only after a failure.
     host?: string // Only for admins.

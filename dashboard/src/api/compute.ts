@@ -29,6 +29,7 @@ export interface Server {
     flavor: Pick<Flavor, 'vcpus' | 'ram' | 'disk'> & { original_name: string }
     addresses: Record<string, ServerAddress[]> // By the network's name.
     key_name: string | null
+    image: { id: string } | '' // Empty if the server starts from a volume.
 }
 
 // One entry for each virtual CPU, disk and interface. CPU time is in nanoseconds.

@@ -82,6 +82,10 @@ export interface TraceStep {
     verdict: Verdict
     reason: string
     resources: Record<string, string>
+    names?: Record<string, string> // Of those resources that have one.
+    cause?: 'no_route'
+    security_groups?: { id: string; name: string }[] // Those that were checked, if none allows the packet.
+    nearest_rule?: { id: string; security_group_id: string; differs: 'port' | 'protocol' | 'remote' | 'ethertype' }
 }
 export interface NetworkTrace {
     source_ip: string

@@ -1,22 +1,41 @@
 // Changes that need several requests, of which a service may refuse any.
+import { ApiError } from './api'
+import { t } from './words'
+
+// Such an error is no refusal: the request may work the next time, or may have worked.
+export const isTransient = (error: unknown): boolean =>
+    !(error instanceof ApiError) || error.status === 0 || error.status === 429 || error.status >= 500
 
 // Sends a request, and notes the one that takes it back.
-export type Step = (change: () => Promise<unknown>, undo: () => Promise<unknown>) => Promise<void>
+export type Step = <T>(change: () => Promise<T>, undo: (made: T) => Promise<unknown>) => Promise<T>
+
+// The browser asks before it closes a tab that is halfway through such work.
+export async function uninterrupted<T>(work: () => Promise<T>): Promise<T> {
+    const warn = (event: Event) => event.preventDefault()
+    addEventListener('beforeunload', warn)
+    try {
+        return await work()
+    } finally {
+        removeEventListener('beforeunload', warn)
+    }
+}
 
 // If a step fails, the earlier ones are taken back, the last first. 'undos' take back what was done before.
-export async function undoable(
-    work: (step: Step) => Promise<unknown>,
-    ...undos: (() => Promise<unknown>)[]
-): Promise<void> {
-    try {
-        await work(async (change, undo) => {
-            await change()
-            undos.unshift(undo)
-        })
-    } catch (error) {
-        for (const undo of undos) await undo().catch(() => {})
-        throw error
+export function undoable<T>(work: (step: Step) => Promise<T>, ...undos: (() => Promise<unknown>)[]): Promise<T> {
+    const step: Step = async (change, undo) => {
+        const made = await change()
+        undos.unshift(() => undo(made))
+        return made
     }
+    return uninterrupted(() =>
+        work(step).catch(async (error: Error) => {
+            const failures: Error[] = []
+            for (const undo of undos) await undo().catch((failure: Error) => failures.push(failure))
+            if (failures.length && !(error instanceof DOMException))
+                error.message += ' ' + t('undoFailed', { reason: failures[0].message })
+            throw error
+        }),
+    )
 }
 
 export interface Members {

@@ -10,7 +10,7 @@ import type { Field, Option, Values } from '../ui/form'
 import { Trouble } from '../ui/notices'
 import { Copy, Facts, Head, State } from '../ui/parts'
 import { type Action, Table } from '../ui/table'
-import { externalOptions, floatingIps, isServer, namedPorts, subnetOptions } from './neutron'
+import { externalOptions, floatingIps, isServer, namedPorts, subnetOptions, waysOut } from './neutron'
 import {
     asking,
     Awaited,
@@ -102,12 +102,17 @@ async function partsOf(balancer: LoadBalancer): Promise<string[]> {
     return [...itsListeners.map(l => kindOf('listener', nameOf(l))), ...itsPools.map(p => kindOf('pool', nameOf(p)))]
 }
 
+async function outsideOf(balancer: LoadBalancer): Promise<Option[]> {
+    const [all, wayOut] = await Promise.all([externalOptions(), waysOut()])
+    return all.filter(network => wayOut(balancer.vip_subnet_id).networks.includes(network.value))
+}
+
 const balancerActions = (): Action<BalancerRow>[] => [
     asking(
         '@balancers.float',
         'getAddress',
         b => ({
-            fields: [pick('network', 'outside', externalOptions)],
+            fields: [{ ...pick('network', 'outside', () => outsideOf(b)), hint: 'floating.needsRouter' }],
             submit: v => floatingIps.create({ floating_network_id: v.network, port_id: b.vip_port_id }),
         }),
         b => !b.floating,

@@ -1,7 +1,9 @@
 // The cloud images of common distributions. The cloud downloads one, and compares it with the published checksum.
 import { call, get } from '../api/client'
 import type { Image } from '../api/image'
+import { isTransient, undoable } from '../base/steps'
 import { t } from '../base/words'
+import { complain } from '../ui/notices'
 import { type Form, literal, pick } from './resource'
 
 const LOOK_MS = 500
@@ -55,6 +57,9 @@ const SOURCES: Record<string, Source> = {
     },
 }
 
+// A kernel or a ramdisk is no disk: it may be compressed, and no server starts from it.
+export const isBootFile = (format?: string | null): boolean => format === 'aki' || format === 'ari'
+
 export async function importFailure(id: string, signal?: AbortSignal): Promise<string | undefined> {
     type Tasks = { tasks: { status: string; message: string }[] }
     const { tasks } = await get<Tasks>('image', `/images/${id}/tasks`, signal)
@@ -62,31 +67,33 @@ export async function importFailure(id: string, signal?: AbortSignal): Promise<s
 }
 
 // An image whose data cannot be sent or asked for is not left behind.
-export async function createImage(
+export function createImage(
     body: { disk_format: string } & Record<string, string>,
-    fill: (path: string) => Promise<unknown>,
+    fill: (path: string, image: Image) => Promise<unknown>,
 ): Promise<Image> {
     const formats =
         body.disk_format === 'ova' ? { disk_format: 'vmdk', container_format: 'ova' } : { container_format: 'bare' }
-    const image = await call<Image>('image', 'POST', '/images', { ...body, ...formats })
-    try {
-        await fill('/images/' + image.id)
-    } catch (error) {
-        await call('image', 'DELETE', '/images/' + image.id).catch(() => {})
-        throw error
-    }
-    return image
+    return undoable(async step => {
+        const image = await step(
+            () => call<Image>('image', 'POST', '/images', { ...body, ...formats }),
+            made => call('image', 'DELETE', '/images/' + made.id),
+        )
+        await fill('/images/' + image.id, image)
+        return image
+    })
 }
 
+// A closed dialog ends the wait, and the import goes on.
 async function awaitImport({ id, name }: Image, signal: AbortSignal): Promise<void> {
     for (;;) {
-        const image = await get<Image & { os_glance_failed_import?: string }>('image', '/images/' + id, signal)
-        if (image.status === 'active') return
-        if (image.os_glance_failed_import) break
+        const image = await get<Image & { os_glance_failed_import?: string }>('image', '/images/' + id).catch(error => {
+            if (!isTransient(error)) throw error
+        })
+        if (signal.aborted || image?.status === 'active') return
+        if (image?.os_glance_failed_import) break
         await new Promise(resolve => setTimeout(resolve, LOOK_MS))
     }
-    const reason = (await importFailure(id, signal)) ?? ''
-    await call('image', 'DELETE', '/images/' + id)
+    const reason = (await importFailure(id)) ?? ''
     throw new Error(t('importFailed', { name: name ?? id, reason }))
 }
 
@@ -108,8 +115,10 @@ export const cloudImageForm = (added?: (id: string) => Promise<void>): Form => (
             import_checksums_url: folder + source.checksums,
         }
         const method = { name: 'web-download', uri: folder + source.file }
-        const image = await createImage(body, path => call('image', 'POST', path + '/import', { method }))
-        await awaitImport(image, signal)
-        await added?.(image.id)
+        const image = await createImage(body, async (path, made) => {
+            await call('image', 'POST', path + '/import', { method })
+            await awaitImport(made, signal)
+        })
+        if (!signal.aborted) await added?.(image.id).catch(complain)
     },
 })

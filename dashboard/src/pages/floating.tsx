@@ -3,20 +3,25 @@ import type { Json } from '../base/api'
 import { useLive } from '../base/live'
 import { link } from '../base/route'
 import { t } from '../base/words'
-import type { Field } from '../ui/form'
+import type { Field, Option } from '../ui/form'
 import { Head } from '../ui/parts'
 import { type Action, Table } from '../ui/table'
-import { addressesOf, externalOptions, floatingIps, isServer, labelled, namedPorts } from './neutron'
+import { externalOptions, floatingIps, isServer, labelled, namedPorts, waysOut } from './neutron'
 import { asking, byId, changing, Create, type Form, pick, stateColumn } from './resource'
 
 export const createFloating = (network: string, port?: string): Promise<Json> => floatingIps.create({ floating_network_id: network, ...port && { port_id: port } })
 
-const reachable = (p: Json): boolean => !p.device_owner.startsWith('network:') && addressesOf(p).some(address => !address.includes(':'))
-const port: Field = { name: 'port', word: 'leadsTo', kind: 'select', options: async () => labelled((await namedPorts()).filter(reachable)) }
+async function reachable(network: string): Promise<Option[]> {
+    const [all, wayOut] = await Promise.all([namedPorts(), waysOut()])
+    return labelled(all.filter(p => !p.device_owner.startsWith('network:') && p.fixed_ips.some(f => wayOut(f.subnet_id).networks.includes(network))))
+}
+const port: Field = { name: 'port', word: 'leadsTo', kind: 'select', hint: 'floating.needsRouter', follows: 'network', options: v => reachable(v.network) }
 const title = (f: Json): string => f.floating_ip_address
 
 const actions: Action<Json>[] = [
-    asking('@floating.connect', 'connect', f => ({ fields: [{ ...port, required: true }], submit: v => floatingIps.update(f.id, { port_id: v.port }) }), f => !f.port_id, title),
+    asking('@floating.connect', 'connect', f => ({
+        fields: [{ ...port, required: true, options: () => reachable(f.floating_network_id) }], submit: v => floatingIps.update(f.id, { port_id: v.port }),
+    }), f => !f.port_id, title),
     { id: '@floating.disconnect', word: 'disconnect', when: f => f.port_id, sure: true, keeps: 'disconnectAddressText', run: f => floatingIps.update(f.id, { port_id: null }) },
     { id: '@floating.release', word: 'release', sure: true, run: f => floatingIps.remove(f.id) },
 ]

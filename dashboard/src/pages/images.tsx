@@ -4,28 +4,34 @@ import { ago, bytes } from '../base/format'
 import { useLive } from '../base/live'
 import { go } from '../base/route'
 import { has, isAdmin, session } from '../base/session'
-import { t } from '../base/words'
+import { t, type Word } from '../base/words'
 import type { Field } from '../ui/form'
 import { notify, Trouble } from '../ui/notices'
 import { Head, State } from '../ui/parts'
 import { type Action, Table } from '../ui/table'
 import { imageGib, inTransition } from './cinder'
-import { cloudImageForm, createImage, importFailure } from './cloud-images'
-import { asking, changing, Create, type Form, literal, nameOf, only, pick, renaming } from './resource'
+import { cloudImageForm, createImage, importFailure, isBootFile } from './cloud-images'
+import { asking, changing, Create, type Form, literal, nameOf, only, pick, renaming, worded } from './resource'
 import { volumeForm } from './volumes'
 
 const FORMATS = ['qcow2', 'raw', 'iso', 'vmdk', 'vhd', 'vhdx', 'ova', 'vdi', 'ami', 'ari', 'aki']
 const FAILURES_MAX = 5   // Failed imports whose reason is looked up.
+const VISIBILITIES: Record<string, Word> = { private: 'image.private', shared: 'image.shared', community: 'image.community', public: 'image.public' }
 const visibilityField = (initial: string): Field =>
-    pick('visibility', 'visibility', literal('private', 'shared', 'community', ...isAdmin() ? ['public'] : []), initial)
+    pick('visibility', 'visibility', worded(VISIBILITIES).filter(o => o.value !== 'public' || isAdmin()), initial)
 const formatByName = (name: string): string | undefined => FORMATS.find(format => name.toLowerCase().endsWith('.' + format))
 const stem = (file: string): string => file.replace(/\.\w+$/, '')
 
-// What the bytes say, for the formats that begin with a mark.
-async function formatOf(file: File): Promise<string> {
-    const first = new Uint8Array(await file.slice(0, 4).arrayBuffer())
-    const mark = String.fromCharCode(...first)
-    return mark === 'QFI\xfb' ? 'qcow2' : mark === 'KDMV' ? 'vmdk' : mark === 'vhdx' ? 'vhdx' : formatByName(file.name) ?? 'raw'
+const MARKS = { 'QFI\xfb': 'qcow2', KDMV: 'vmdk', vhdxfile: 'vhdx', conectix: 'vhd' }
+const PACKED = ['\x1f\x8b\x08', '\xfd7zXZ', '\x28\xb5\x2f\xfd', 'BZh', 'PK\x03\x04']
+
+// The chosen format, or else what the first bytes say. The service refuses a packed file too, but only after the upload.
+async function formatOf(file: File, chosen: string): Promise<string> {
+    const first = String.fromCharCode(...new Uint8Array(await file.slice(0, 8).arrayBuffer()))
+    const format = chosen || (Object.entries(MARKS).find(([mark]) => first.startsWith(mark))?.[1] ?? formatByName(file.name) ?? 'raw')
+    if (!first) throw new Error(t('emptyImage', { name: file.name }))
+    if (PACKED.some(mark => first.startsWith(mark)) && !isBootFile(format)) throw new Error(t('compressedImage', { name: file.name }))
+    return format
 }
 
 const upload = (): Form => ({
@@ -35,7 +41,7 @@ const upload = (): Form => ({
         { name: 'format', word: 'format', kind: 'select', options: literal(...FORMATS), hint: 'formatHint' }, visibilityField('private'),
     ],
     submit: async ({ file, name, format, visibility }, progress, signal) => {
-        await createImage({ name: name || stem(file.name), visibility, disk_format: format || await formatOf(file) }, path =>
+        await createImage({ name: name || stem(file.name), visibility, disk_format: await formatOf(file, format) }, path =>
             send('image', 'PUT', path + '/file', file, { 'Content-Type': 'application/octet-stream' }, sent => progress(sent / file.size), signal))
         notify(t('uploaded', { name: name || stem(file.name) }))
     },
@@ -49,7 +55,7 @@ const importing = (): Form => ({
     ],
     submit: async ({ url, name, format, visibility }) => {
         const file = new URL(url).pathname.split('/').at(-1)!
-        if (/\.(gz|xz|bz2|zst|zip)$/i.test(file)) throw new Error(t('compressedImage'))
+        if (/\.(gz|xz|bz2|zst|zip)$/i.test(file) && !isBootFile(format)) throw new Error(t('compressedImage', { name: file }))
         await createImage({ name: name || stem(file), visibility, disk_format: format || formatByName(file) || 'qcow2' }, path =>
             call('image', 'POST', path + '/import', { method: { name: 'web-download', uri: url.trim() } }))
     },
@@ -61,7 +67,7 @@ const active = (i: Json): boolean => i.status === 'active'
 
 const actions = (): Action<Json>[] => [
     ...changing<Json>([
-        { id: '@images.launch', word: 'launch', when: i => active(i) && has('compute') && i.disk_format !== 'iso', go: i => go('launch', i.id) },
+        { id: '@images.launch', word: 'launch', when: i => active(i) && has('compute') && i.disk_format !== 'iso' && !isBootFile(i.disk_format), go: i => go('launch', i.id) },
         { id: '@images.install', word: 'installFromIso', when: i => active(i) && has('compute') && i.disk_format === 'iso', go: i => go('launch', i.id) },
         asking('@images.createVolume', 'createVolume', i => volumeForm({ name: nameOf(i), size: imageGib(i), source: 'image', image: i.id }), i => active(i) && has('volume')),
         { id: '@images.download', word: 'download', when: active, go: i => download('image', `/images/${i.id}/file`) },
@@ -96,7 +102,7 @@ export function Images() {
             { word: 'state', value: i => i.status, show: i => <State state={importFailed(i) ? 'error' : i.status} /> },
             { word: 'size', value: i => i.size ?? 0, show: i => bytes(i.size), right: true, minor: true },
             { word: 'format', value: i => i.disk_format, minor: true },
-            { word: 'visibility', value: i => i.visibility, minor: true },
+            { word: 'visibility', value: i => t(VISIBILITIES[i.visibility]), minor: true },
             { word: 'created', value: i => i.created_at, show: i => ago(i.created_at), minor: true },
         ]} />
     </>

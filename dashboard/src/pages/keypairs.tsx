@@ -10,17 +10,16 @@ import { changing, Create, type Form } from './resource'
 export const listKeys = async (signal?: AbortSignal): Promise<Json[]> =>
     (await list('compute', '/os-keypairs', 'keypairs', signal, 'name')).map((k: Json) => k.keypair)
 
-export async function createKey(name: string, publicKey?: string): Promise<Json> {
-    const { keypair } = await call('compute', 'POST', '/os-keypairs', { keypair: { name, type: 'ssh', ...publicKey && { public_key: publicKey.trim() } } })
-    if (keypair.private_key) saveText(name + '.pem', keypair.private_key)
-    return { name }
-}
+export const createKey = async (name: string, publicKey?: string): Promise<Json> =>
+    (await call('compute', 'POST', '/os-keypairs', { keypair: { name, type: 'ssh', ...publicKey && { public_key: publicKey } } })).keypair
+export const savePrivateKey = (key: Json) => key.private_key && saveText(key.name + '.pem', key.private_key)
+export const removeKey = (key: Json): Promise<Json> => call('compute', 'DELETE', '/os-keypairs/' + encodeURIComponent(key.name))
 
 const newKey = (): Form => ({
     fields: [{ name: 'name', word: 'name', required: true, pattern: '[\\w \\-]+', hint: 'keyNameHint' }, { name: 'key', word: 'publicKey', kind: 'area', hint: 'publicKeyHint' }],
-    submit: ({ name, key }) => createKey(name, key),
+    submit: ({ name, key }) => createKey(name, key.trim()).then(savePrivateKey),
 })
-const actions: Action<Json>[] = [{ id: '@keys.delete', word: 'delete', sure: true, run: k => call('compute', 'DELETE', '/os-keypairs/' + encodeURIComponent(k.name)) }]
+const actions: Action<Json>[] = [{ id: '@keys.delete', word: 'delete', sure: true, run: removeKey }]
 
 export function KeyPairs() {
     return <>

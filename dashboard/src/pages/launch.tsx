@@ -1,53 +1,67 @@
 // pages/launch.tsx - from nothing to a server in five steps: volume, network, image and size, create, reach it.
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
-import { call, get, type Json } from '../base/api'
+import { ApiError, call, get, type Json, list } from '../base/api'
 import { changed, useLive } from '../base/live'
 import { link } from '../base/route'
 import { has, mayChange } from '../base/session'
+import { isTransient, type Step, undoable } from '../base/steps'
 import { remember, remembered } from '../base/store'
 import { t, type Word } from '../base/words'
 import { type Field, Fields, initialOf, type Values } from '../ui/form'
 import { Trouble } from '../ui/notices'
 import { Head, Icon, State } from '../ui/parts'
 import { activeImages, createVolume, gib, imageChoices, imageGib, inTransition, listVolumes, sized, volumeAction } from './cinder'
-import { cloudImageForm } from './cloud-images'
+import { cloudImageForm, isBootFile } from './cloud-images'
 import { createFloating } from './floating'
-import { createKey, listKeys } from './keypairs'
+import { createKey, listKeys, removeKey, savePrivateKey } from './keypairs'
 import { createSubnet, networkFields } from './networks'
-import { externalNetworks, labelled, networks, policyGroups, policyTargets, ports, securityGroups, subnets, usableSubnets } from './neutron'
+import { externalNetworks, floatingIps, labelled, networks, policyGroups, policyTargets, ports, securityGroups, subnets, usableSubnets, type WayOut, waysOut } from './neutron'
 import { addresses, busy, getServer, task } from './nova'
-import { allOrNothing, byId, Create, literal, named, nameOf } from './resource'
-import { connect, createRouter } from './routers'
+import { byId, type Collection, Create, literal, named, nameOf } from './resource'
+import { connect, createRouter, removeRouter } from './routers'
 import { createRule } from './security'
 import { flavorText, listFlavors, MADE_WITH_SERVER, memoryOf } from './servers'
 import { SshCommand } from './ssh-command'
 
-const LOOK_MS = 500
+const LOOK_MS = 500, WAIT_MAX_MS = 60 * 60 * 1000
 const NEW_KEY = ' ', KEY_STEM_MAX = 64
 const choice = (...pairs: [string, Word][]) => pairs.map(([value, word]) => ({ value, text: t(word) }))
 
 // What can be had: asked once, so that each step opens at once.
 async function supplies() {
-    const [volumes, usable, groups, outside, flavors, images, pairs] = await Promise.all([
+    const [volumes, usable, groups, outside, wayOut, flavors, images, pairs] = await Promise.all([
         has('volume') ? listVolumes() : [], has('network') ? usableSubnets() : [], has('network') ? policyGroups.own() : [],
-        has('network') ? externalNetworks() : [], listFlavors(), activeImages(), listKeys(),
+        has('network') ? externalNetworks() : [], has('network') ? waysOut() : undefined, listFlavors(), activeImages(), listKeys(),
     ])
     const ofGroups = groups.flatMap(g => g.subnets)
     const keys: string[] = pairs.filter(k => k.type === 'ssh').map(k => k.name)
-    return { volumes: volumes.filter(v => v.status === 'available'), subnets: usable.filter(s => !ofGroups.includes(s.id)), groups, outside, flavors, images, keys }
+    return {
+        volumes: volumes.filter(v => v.status === 'available'), subnets: usable.filter(s => !ofGroups.includes(s.id)), groups, outside, wayOut, flavors, keys,
+        images: images.filter(i => !isBootFile(i.disk_format)),
+    }
 }
 type Supplies = Awaited<ReturnType<typeof supplies>>
 
 const isIso = (image: Json): boolean => image?.disk_format === 'iso'
 const bootsVolume = (v: Values): boolean => v.disk === 'new' ? v.root : v.disk === 'old' && v.oldRoot
 const needsImage = (v: Values): boolean => !(v.disk === 'old' && v.oldRoot)
-const isRouted = (v: Values): boolean => v.net === 'old' || (v.net === 'new' && v.router)
+
+function wayOutOf(v: Values, { outside, wayOut }: Supplies): WayOut {
+    if (v.net === 'group' || !wayOut) return { networks: [] }
+    if (v.net === 'old') return wayOut(v.subnetId)
+    if (!outside.length) return { networks: [], note: 'floating.noOutside' }
+    if (v.cidr.includes(':')) return { networks: [], note: 'floating.onlyIpv4' }
+    return v.router ? { networks: [outside[0].id] } : { networks: [], note: 'floating.noRouter' }
+}
+// A floating IP that may be refused has a box of its own, which is not ticked at first.
+const floatingBox = ({ networks, note }: WayOut): string => !networks.length ? '' : note ? 'floatingAnyway' : 'floating'
 
 // Whether the server's own disk and memory are enough for the image. An installer needs a disk to install on.
 const fits = (flavor: Json, image: Json, v: Values): boolean => !image || (flavor.ram >= image.min_ram &&
     (bootsVolume(v) || (isIso(image) ? flavor.disk >= Math.max(1, image.min_disk) : flavor.disk === 0 || flavor.disk >= imageGib(image))))
 
-function stepsOf({ volumes, subnets, groups, outside, images, keys }: Supplies, image?: string): { word: Word, text: Word, fields: Field[] }[] {
+function stepsOf(all: Supplies, image?: string): { word: Word, text: Word, fields: Field[] }[] {
+    const { volumes, subnets, groups, outside, images, keys } = all
     const given = (some: unknown[], value: string, word: Word): [string, Word][] => some.length ? [[value, word]] : []
     return [
         { word: 'volume', text: 'stepVolume', fields: [
@@ -75,44 +89,42 @@ function stepsOf({ volumes, subnets, groups, outside, images, keys }: Supplies, 
             { name: 'key', word: 'keyPair', kind: 'select', options: [...choice([NEW_KEY, 'newKeyPair']), ...literal(...keys)], hint: 'keyHint',
                 initial: keys.find(name => name === remembered('launch.key')) ?? keys[0] ?? NEW_KEY },
             { name: 'open', word: 'openSsh', kind: 'check', initial: true, when: v => v.net !== 'group' },
-            { name: 'floating', word: 'withFloating', kind: 'check', initial: outside.length > 0, when: v => outside.length > 0 && isRouted(v) },
+            ...['floating', 'floatingAnyway'].map((name): Field =>
+                ({ name, word: 'withFloating', kind: 'check', initial: name === 'floating', when: v => floatingBox(wayOutOf(v, all)) === name })),
             { name: 'script', word: 'script', kind: 'area', hint: 'scriptHint' },
         ] },
     ]
 }
 
-// --- Making it all. What was made stays in 'made', so that trying again goes on where it stopped. ---
+// --- Making it all, or nothing: a try that fails takes back what it made, so the next one begins afresh. ---
 
-type Made = Partial<Record<'volume' | 'network' | 'subnet' | 'router' | 'connected' | 'group' | 'key' | 'server' | 'port' | 'floating', Json>>
-interface Part { name: keyof Made, word: Word, when: unknown, make: (made: Made) => Promise<Json> }
+const removeFrom = (collection: Pick<Collection, 'remove'>) => (made: Json) => collection.remove(made.id)
 
 const OPEN = 'ssh-and-ping'
-async function openGroup(): Promise<Json> {
+async function openGroup(step: Step): Promise<Json> {
     const there = (await securityGroups.own()).find(g => g.name === OPEN)
     if (there) return there
-    // A group without all its rules would be taken for the finished one next time.
-    return allOrNothing(async make => {
-        const group = await make(securityGroups, { name: OPEN })
-        for (const ethertype of ['IPv4', 'IPv6']) {
-            await createRule(group.id, { direction: 'ingress', ethertype, protocol: 'tcp', port_range_min: 22, port_range_max: 22 })
-            await createRule(group.id, { direction: 'ingress', ethertype, protocol: ethertype === 'IPv4' ? 'icmp' : 'ipv6-icmp' })
-        }
-        return group
-    })
+    const group = await step(() => securityGroups.create({ name: OPEN }), removeFrom(securityGroups))
+    for (const ethertype of ['IPv4', 'IPv6']) {
+        await createRule(group.id, { direction: 'ingress', ethertype, protocol: 'tcp', port_range_min: 22, port_range_max: 22 })
+        await createRule(group.id, { direction: 'ingress', ethertype, protocol: ethertype === 'IPv4' ? 'icmp' : 'ipv6-icmp' })
+    }
+    return group
 }
 
-async function until<T>(look: () => Promise<T>, good: (found: T) => boolean): Promise<T> {
-    for (;;) {
-        const found = await look()
-        if (good(found)) return found
+async function settledVolume(id: string): Promise<Json> {
+    for (const end = Date.now() + WAIT_MAX_MS; ;) {
+        const { volume } = await get('volume', '/volumes/' + id)
+        if (!inTransition([volume]) || Date.now() > end) return volume
         await new Promise(resolve => setTimeout(resolve, LOOK_MS))
     }
 }
 
-async function readyVolume(id: string): Promise<Json> {
-    const volume = await until(async () => (await get('volume', '/volumes/' + id)).volume as Json, v => !inTransition([v]))
-    if (volume.status !== 'available') throw new Error(t('volumeFailed', { name: nameOf(volume) }))
-    return volume
+// Waits until the volume is gone, since the next try may need its quota.
+async function removeVolume({ id }: Json) {
+    await settledVolume(id)
+    await call('volume', 'DELETE', '/volumes/' + id)
+    await settledVolume(id).catch(error => { if (!(error instanceof ApiError) || error.status !== 404) throw error })
 }
 
 function disksOf(v: Values, image: Json, volume: Json): Json {
@@ -124,18 +136,17 @@ function disksOf(v: Values, image: Json, volume: Json): Json {
     return { block_device_mapping_v2: isIso(image) ? [disk, { ...installer, volume_size: imageGib({ ...image, min_disk: 0 }) }] : [disk] }
 }
 
-const keyOf = (v: Values, made: Made): string => v.key === NEW_KEY ? made.key.name : v.key
-
-function serverBody(v: Values, image: Json, made: Made): Json {
-    const key = keyOf(v, made)
+function serverBody(v: Values, image: Json, volume: Json, key: string, port: string): Json {
     return {
-        name: v.name, flavorRef: v.flavor, ...key && { key_name: key }, ...disksOf(v, image, made.volume), networks: [{ port: made.port!.id }],
+        name: v.name, flavorRef: v.flavor, ...key && { key_name: key }, ...disksOf(v, image, volume), networks: [{ port }],
         ...v.script && { user_data: btoa(Array.from(new TextEncoder().encode(v.script), byte => String.fromCharCode(byte)).join('')) },
     }
 }
 
-async function newVolume(v: Values, image: Json): Promise<Json> {
-    const volume = await readyVolume((await createVolume({ name: v.volumeName, size: v.size, ...v.root && !isIso(image) && { source: 'image', image: v.image } })).id)
+async function newVolume(step: Step, v: Values, image: Json): Promise<Json> {
+    const { id } = await step(() => createVolume({ name: v.volumeName, size: v.size, ...v.root && !isIso(image) && { source: 'image', image: v.image } }), removeVolume)
+    const volume = await settledVolume(id)
+    if (volume.status !== 'available') throw new Error(t('volumeFailed', { name: nameOf(volume) }))
     if (!v.root || !isIso(image)) return volume
     // The server takes its hardware from the boot volume, which is yet to be written.
     const metadata = Object.fromEntries(Object.entries(image).filter(([name]) => /^(hw_|os_(type|secure_boot|shutdown_timeout|admin_user|distro)$)/.test(name)))
@@ -144,14 +155,19 @@ async function newVolume(v: Values, image: Json): Promise<Json> {
     return volume
 }
 
-async function newPort(v: Values, made: Made): Promise<Json> {
-    if (v.net === 'group') return { id: (await policyTargets.create({ name: v.name, description: MADE_WITH_SERVER, policy_target_group_id: v.group })).port_id }
-    const subnet = made.subnet ?? await subnets.get(v.subnetId)
-    const normal = (await securityGroups.own()).find(g => g.name === 'default')
-    return ports.create({
-        network_id: subnet.network_id, name: v.name, description: MADE_WITH_SERVER, fixed_ips: [{ subnet_id: subnet.id }],
-        security_groups: [normal, made.group].filter(Boolean).map(g => g.id),
-    })
+async function newSubnet(step: Step, v: Values, outside: Json[]): Promise<Json> {
+    const network = await step(() => networks.create({ name: v.network }), removeFrom(networks))
+    const subnet = await createSubnet(network.id, v)
+    if (v.router && outside.length) await connect((await step(() => createRouter(`${v.network}-router`, outside[0].id), removeRouter)).id, subnet.id)
+    return subnet
+}
+
+async function newPort(step: Step, v: Values, outside: Json[]): Promise<string> {
+    const names = { name: v.name, description: MADE_WITH_SERVER }
+    if (v.net === 'group') return (await step(() => policyTargets.create({ ...names, policy_target_group_id: v.group }), removeFrom(policyTargets))).port_id
+    const subnet = v.net === 'new' ? await newSubnet(step, v, outside) : await subnets.get(v.subnetId)
+    const groups = [(await securityGroups.own()).find(g => g.name === 'default'), v.open && await openGroup(step)].filter(Boolean).map(g => g.id)
+    return (await step(() => ports.create({ ...names, network_id: subnet.network_id, fixed_ips: [{ subnet_id: subnet.id }], security_groups: groups }), removeFrom(ports))).id
 }
 
 async function newKey(serverName: string): Promise<Json> {
@@ -162,23 +178,39 @@ async function newKey(serverName: string): Promise<Json> {
     return createKey(name)
 }
 
-function partsOf(v: Values, image: Json, outside: Json[]): Part[] {
-    const routed = v.net === 'new' && v.router && outside.length > 0
-    const all: Part[] = [
-        { name: 'volume', word: 'volume', when: v.disk === 'new', make: () => newVolume(v, image) },
-        { name: 'volume', word: 'volume', when: v.disk === 'old', make: () => readyVolume(v.volume) },
-        { name: 'network', word: 'network', when: v.net === 'new', make: () => networks.create({ name: v.network }) },
-        { name: 'subnet', word: 'subnet', when: v.net === 'new', make: made => createSubnet(made.network!.id, v) },
-        { name: 'router', word: 'router', when: routed, make: () => createRouter(`${v.network}-router`, outside[0].id) },
-        { name: 'connected', word: 'connection', when: routed, make: made => connect(made.router!.id, made.subnet!.id) },
-        { name: 'group', word: 'securityGroup', when: v.open && v.net !== 'group', make: openGroup },
-        { name: 'key', word: 'keyPair', when: v.key === NEW_KEY, make: () => newKey(v.name) },
-        { name: 'port', word: 'port', when: true, make: made => newPort(v, made) },
-        { name: 'server', word: 'server', when: true, make: async made => (await call('compute', 'POST', '/servers', { server: serverBody(v, image, made) })).server },
-        { name: 'floating', word: 'floatingIp', when: v.floating && isRouted(v) && outside.length > 0, make: made => createFloating(outside[0].id, made.port!.id) },
-    ]
-    return all.filter(p => p.when)
+// A request whose answer is lost may have made the server. Gives no ID if that cannot be told.
+async function newServer(server: Json): Promise<string | undefined> {
+    const namesakes = async (): Promise<string[]> => (await list('compute', '/servers', 'servers')).filter(s => s.name === server.name.trim()).map(s => s.id)
+    const before = await namesakes()
+    try {
+        return (await call('compute', 'POST', '/servers', { server })).server.id
+    } catch (error) {
+        const now = isTransient(error) ? await namesakes().catch(() => undefined) : before
+        const made = now?.find(id => !before.includes(id))
+        if (now && !made) throw error
+        return made
+    }
 }
+
+// The server comes last, since it is never taken back, and the volume just before, since a deleted one goes to the recycle bin.
+const launch = (v: Values, image: Json, given: Supplies, begin: (part: Word) => void): Promise<string | undefined> => undoable(async step => {
+    const part = async <T,>(wanted: boolean, word: Word, make: () => Promise<T>): Promise<T | undefined> => {
+        if (!wanted) return undefined
+        begin(word)
+        return make()
+    }
+    const way = wayOutOf(v, given)
+    begin('network')
+    const port = await newPort(step, v, given.outside)
+    await part(v[floatingBox(way)], 'floatingIp', () => step(() => createFloating(way.networks[0], port), removeFrom(floatingIps)))
+    const key = await part(v.key === NEW_KEY, 'keyPair', () => step(() => newKey(v.name), removeKey)) ?? { name: v.key }
+    const volume = v.disk === 'old' ? { id: v.volume } : await part(v.disk === 'new', 'volume', () => newVolume(step, v, image))
+    begin('server')
+    const id = await newServer(serverBody(v, image, volume, key.name, port))
+    savePrivateKey(key)   // Not earlier: the file of a failed try would keep the name that the ssh command uses.
+    if (key.name) remember('launch.key', key.name)
+    return id
+})
 
 // --- The page. ---
 
@@ -207,8 +239,8 @@ function Wizard({ given, first, reload }: { given: Supplies, first?: string, rel
     const image = needsImage(entered) ? byId(given.images, entered.image) : undefined
     const flavors = given.flavors.filter(f => fits(f, image, entered)), flavor = byId(flavors, entered.flavor) ?? flavors[0]
     const values = { ...entered, flavor: flavor?.id }
-    const made = useRef<Made>({})
-    const [doing, setDoing] = useState<Part>()
+    const [server, setServer] = useState<string>()
+    const [doing, setDoing] = useState<Word[]>()
     const [error, setError] = useState<unknown>()
     const form = useRef<HTMLFormElement>(null)
     const last = steps.length - 1
@@ -217,13 +249,12 @@ function Wizard({ given, first, reload }: { given: Supplies, first?: string, rel
     const create = async () => {
         setError(undefined)
         try {
-            for (const part of partsOf(values, image, given.outside)) {
-                setDoing(part)
-                made.current[part.name] ??= await part.make(made.current)
-            }
-            if (entered.key) remember('launch.key', keyOf(values, made.current))
+            const id = await launch(values, image, given, part => setDoing(before => [...before ?? [], part]))
+            if (!id) throw new Error(t('launch.unsure'))
+            setServer(id)
             setAt(last + 1)
         } catch (error) {
+            await reload().catch(() => {})   // So that going back offers what there is now.
             setError(error)
         }
         setDoing(undefined)
@@ -238,7 +269,7 @@ function Wizard({ given, first, reload }: { given: Supplies, first?: string, rel
         await reload()
         setValues(before => ({ ...before, image: id }))
     }
-    const step = steps[at]
+    const step = steps[at], { note } = wayOutOf(values, given)
     return <div class="wizard">
         <ol class="steps">{[...steps.map(s => s.word), 'reach' as Word].map((word, i) =>
             <li key={word} class={i < at ? 'done' : ''} aria-current={i === at ? 'step' : undefined}>{t(word)}</li>)}</ol>
@@ -248,20 +279,21 @@ function Wizard({ given, first, reload }: { given: Supplies, first?: string, rel
             {step.word === 'imageAndSize' && needsImage(values) && <p><Create minor action="@launch.cloudImage" word="addCloudImage" form={() => cloudImageForm(added)} /></p>}
             {step.word === 'imageAndSize' && isIso(image) && <p>{t(bootsVolume(values) ? 'isoOntoVolume' : 'isoOntoDisk')}</p>}
             {step.word === 'imageAndSize' && <Flavors flavors={flavors} value={values.flavor} set={flavor => setValues({ ...values, flavor })} />}
+            {at === last && !doing && note && <p class="note">{t(note)}</p>}
             {at === last && flavor && <p>{flavor.name}: {flavorText(flavor)}</p>}
-            {(doing || !!error) && <ul class="parts">{partsOf(values, image, given.outside).map(p => <li key={p.name} class={made.current[p.name] ? 'done' : p === doing || p.name === doing?.name ? 'now' : ''}>
-                <Icon name={made.current[p.name] ? 'check' : 'more'} />{t(p.word)}</li>)}</ul>}
+            {doing && <ul class="parts">{doing.map(word => <li key={word} class={word === doing.at(-1) ? 'now' : 'done'}>
+                <Icon name={word === doing.at(-1) ? 'more' : 'check'} />{t(word)}</li>)}</ul>}
             <Trouble error={error} />
             <footer>
                 {at > 0 && <button type="button" data-action="@launch.back" onClick={() => setAt(at - 1)} disabled={!!doing}>{t('back')}</button>}
                 <button class="main" disabled={!!doing || (step.word === 'imageAndSize' && !flavor)}>{t(at < last ? 'next' : 'create')}</button>
             </footer>
-        </form> : <Reach id={made.current.server!.id} portId={made.current.port!.id} iso={isIso(image)} user={(image ?? made.current.volume?.volume_image_metadata)?.os_admin_user} />}
+        </form> : <Reach id={server!} iso={isIso(image)} />}
     </div>
 }
 
 // The last step: how it does, and the ways to it.
-function Reach({ id, portId, iso, user }: { id: string, portId: string, iso: boolean, user?: string }) {
+function Reach({ id, iso }: { id: string, iso: boolean }) {
     const { data: s, error } = useLive<Json>('server ' + id, signal => getServer(id, signal), s => busy([s]))
     if (!s) return <Trouble error={error} />
     return <section class="card">
@@ -269,7 +301,7 @@ function Reach({ id, portId, iso, user }: { id: string, portId: string, iso: boo
         {s.fault && <Trouble error={new Error(s.fault.message)} />}
         {iso && <p>{t('isoNext')}</p>}
         {addresses(s).length > 0 && <p>{t('addresses')}: {addresses(s).join(', ')}</p>}
-        {!iso && <SshCommand server={s} portId={portId} user={user} />}
+        {!iso && <SshCommand server={s} />}
         <footer>
             <a class="button" href={link('servers')}>{t('showList')}</a>
             <a class="button main" href={link('servers', id, 'screen')}><Icon name="console" />{t('openScreen')}</a>

@@ -3,7 +3,7 @@ import { useEffect, useMemo, useState } from 'preact/hooks'
 import { call, list } from '../api/client'
 import type { Named } from '../api/common'
 import type { FileRange, ImportAnswer, ImportPlan } from '../api/machine-import'
-import { send } from '../base/api'
+import { ApiError, send } from '../base/api'
 import { bytes } from '../base/format'
 import { go } from '../base/route'
 import { SPARSE_TYPE, withoutZeros } from '../base/sparse'
@@ -54,7 +54,8 @@ class Machine {
 
 // What the plan and the submit button share. Only a plan that is on the screen can be run.
 interface Job {
-    shown?: { machine: Machine; options: object }
+    shown?: { machine: Machine; options: object; plan: ImportPlan }
+    begun?: string // The name under which this dialog began to upload.
     message: Store<string>
 }
 
@@ -79,8 +80,23 @@ async function upload(
     await put(sparse, SPARSE_TYPE)
 }
 
-async function run({ shown, message }: Job, progress: (share: number) => void, signal: AbortSignal): Promise<void> {
+const discardUploads = (name: string): Promise<unknown> =>
+    call('compute', 'POST', '/machine-imports/cancel', { import: { name } })
+
+// Uploads belong to a name, so a try under another name would leave those of the failed one behind.
+async function begin(job: Job, plan: ImportPlan): Promise<void> {
+    if (job.begun === plan.name) return
+    if (job.begun)
+        await discardUploads(job.begun).catch(error => {
+            if (!(error instanceof ApiError) || error.status !== 404) throw error
+        })
+    job.begun = plan.begun ? undefined : plan.name
+}
+
+async function run(job: Job, progress: (share: number) => void, signal: AbortSignal): Promise<void> {
+    const { shown, message } = job
     if (!shown) throw new Error(t('importNeedsPlan'))
+    await begin(job, shown.plan)
     const sum = (disks: ImportPlan['disks']): number => disks.reduce((total, disk) => total + disk.bytes, 0)
     let server: string | undefined
     for (;;) {
@@ -139,10 +155,10 @@ function Plan({ machine, values, job }: { machine: Machine; values: Values; job:
             stop.abort()
         }
     }, [options, message])
-    job.shown = of === options && !error ? { machine, options } : undefined
+    job.shown = of === options && plan && !error ? { machine, options, plan } : undefined
 
     const discard = (name: string): Promise<void> =>
-        call('compute', 'POST', '/machine-imports/cancel', { import: { name } }).then(
+        discardUploads(name).then(
             () => setMaps({ ...maps }),
             (failure: unknown) => setResult({ of, plan, error: failure }),
         )

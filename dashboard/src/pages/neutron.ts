@@ -1,7 +1,8 @@
 // The core collections of the network service, and choices made from them.
 import type { PolicyTarget, PolicyTargetGroup } from '../api/group-policy'
 import type { FloatingIp, Network, Port, Router, SecurityGroup, SecurityGroupRule, Subnet } from '../api/network'
-import { has } from '../base/session'
+import { has, isAdmin } from '../base/session'
+import type { Word } from '../base/words'
 import type { Option } from '../ui/form'
 import { byId, Collection, mine, named, nameIn, nameOf } from './resource'
 import { listServers } from './nova'
@@ -32,6 +33,37 @@ export async function usableSubnets(signal?: AbortSignal): Promise<LabelledSubne
     return all
         .filter(s => byId(usable, s.network_id))
         .map(s => ({ ...s, label: `${nameIn(nets, s.network_id)}, ${s.cidr}` }))
+}
+
+// Where the ports of a subnet can get floating IPs, or else why they cannot.
+export interface WayOut {
+    networks: string[]
+    note?: Word
+}
+
+export async function waysOut(): Promise<(subnetId: string) => WayOut> {
+    const [outside, allSubnets, allRouters, interfaces] = await Promise.all([
+        externalNetworks(),
+        subnets.where({}),
+        routers.where({}),
+        ports.where({ device_owner: 'network:router_interface' }),
+    ])
+    const none = (note: Word): WayOut => ({ networks: [], note })
+    return id => {
+        const subnet = byId(allSubnets, id)
+        const its = interfaces
+            .filter(p => p.fixed_ips.some(f => f.subnet_id === id))
+            .map(p => byId(allRouters, p.device_id))
+        const gateways = its.flatMap(router => router?.external_gateway_info?.network_id ?? [])
+        if (!outside.length) return none('floating.noOutside')
+        if (byId(outside, subnet?.network_id)) return none('floating.isOutside')
+        if (subnet?.cidr.includes(':')) return none('floating.onlyIpv4')
+        if (gateways.length) return { networks: gateways }
+        // The routers of other projects are hidden.
+        if (its.includes(undefined) || !subnet || !(mine(subnet) || isAdmin()))
+            return { networks: outside.map(n => n.id), note: 'floating.unsure' }
+        return none(its.length ? 'floating.noGateway' : 'floating.noRouter')
+    }
 }
 
 export const labelled = (things: { id: string; label: string }[]): Option[] =>

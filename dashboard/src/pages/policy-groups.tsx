@@ -13,7 +13,7 @@ import { useLive } from '../base/live'
 import { has } from '../base/session'
 import { t, type Word } from '../base/words'
 import type { Field, Values } from '../ui/form'
-import { Trouble } from '../ui/notices'
+import { complain, Trouble } from '../ui/notices'
 import { Head } from '../ui/parts'
 import type { Action } from '../ui/table'
 import { ContractGraph, type ContractRow, type GroupRow, type RuleRow } from './contract-graph'
@@ -171,7 +171,7 @@ const contractActions: Action<ContractRow>[] = [
             ],
             submit: v =>
                 changeRules(c, ids => ids.filter(id => id !== v.rule)).then(() =>
-                    removeUnused([byId(c.rules, v.rule)!]),
+                    removeUnused([byId(c.rules, v.rule)!]).catch(complain),
                 ),
         }),
         c => c.rules.length > 0,

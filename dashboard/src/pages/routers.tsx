@@ -41,6 +41,7 @@ export const connect = (router: string, subnet: string): Promise<unknown> =>
     call('network', 'PUT', `/routers/${router}/add_router_interface`, { subnet_id: subnet })
 const disconnect = (router: string, subnet: string) =>
     call('network', 'PUT', `/routers/${router}/remove_router_interface`, { subnet_id: subnet })
+export const removeRouter = (r: Router): Promise<unknown> => routers.remove(r.id + '?cascade=true')
 const outsideOf = (r: Router): string =>
     r.external_gateway_info?.external_fixed_ips?.map(f => f.ip_address).join(', ') ?? ''
 
@@ -52,7 +53,7 @@ const newRouter = (): Form => ({
 const routerActions: Action<RouterRow>[] = [
     asking('@routers.addSubnet', 'addSubnet', r => ({
         button: 'connect',
-        fields: [pick('subnet', 'subnet', ownSubnetOptions)],
+        fields: [pick('subnet', 'subnet', async () => (await ownSubnetOptions()).filter(o => !byId(r.links, o.value)))],
         submit: v => connect(r.id, v.subnet),
     })),
     asking('@routers.setOutside', 'setOutside', r => ({
@@ -87,7 +88,7 @@ const routerActions: Action<RouterRow>[] = [
         word: 'delete',
         sure: true,
         removes: r => r.links.map(l => kindOf('connection', l.name)),
-        run: r => routers.remove(r.id + '?cascade=true'),
+        run: removeRouter,
     },
 ]
 

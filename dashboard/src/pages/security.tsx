@@ -15,7 +15,7 @@ const direction = (r: Json): string => t(r.direction === 'ingress' ? 'in' : 'out
 const ports = (r: Json): string => r.port_range_min === null ? '' : r.port_range_min === r.port_range_max ? String(r.port_range_min) : `${r.port_range_min} - ${r.port_range_max}`
 const peer = (r: Json, groups: Json[]): string => r.remote_ip_prefix ?? (nameIn(groups, r.remote_group_id ?? r.remote_address_group_id) || (r.ethertype === 'IPv6' ? '::/0' : '0.0.0.0/0'))
 const traffic = (r: Json): string => [direction(r), r.protocol ?? t('all'), ports(r)].filter(Boolean).join(' ')
-const ruleName = (r: Json, groups: Json[]): string => `${traffic(r)} (${r.ethertype}, ${peer(r, groups)})`
+export const ruleName = (r: Json, groups: Json[]): string => `${traffic(r)} (${r.ethertype}, ${peer(r, groups)})`
 
 const groupActions = only((g: Json) => mine(g) && g.name !== 'default', [
     renaming('@security.rename', (g, name) => securityGroups.update(g.id, { name })),

@@ -2,8 +2,8 @@
 import { call, get } from '../api/client'
 import type { Server } from '../api/compute'
 import type { RecoveryPoint, Restore } from '../api/recovery'
-import { ApiError } from '../base/api'
 import { go } from '../base/route'
+import { isTransient, uninterrupted } from '../base/steps'
 import { t } from '../base/words'
 import type { Values } from '../ui/form'
 import { complain, notify } from '../ui/notices'
@@ -12,9 +12,6 @@ import { type Form, nameField, nameOf } from './resource'
 
 const POLL_MS = 500
 const WAIT_MAX_MS = 60 * 60 * 1000
-
-const isTransient = (error: unknown): boolean =>
-    !(error instanceof ApiError) || error.status === 0 || error.status === 429 || error.status >= 500
 
 export async function settled<T extends { status: string }>(
     path: string,
@@ -50,28 +47,26 @@ async function restoreFrom(pointId: string, values: Values, progress: (share: nu
 export const cloneForm = (server: Server): Form => ({
     text: t('clone.text'),
     fields: [nameField(nameOf(server) + '-clone'), ...serverFields],
-    submit: async (values, progress, signal) => {
-        const { recovery_point: point } = await call<{ recovery_point: RecoveryPoint }>(
-            'compute',
-            'POST',
-            '/recovery-points',
-            { recovery_point: { server_id: server.id, method: 'snapshot', name: t('clone.point') } },
-        )
-        const warnBeforeLeaving = (event: Event) => event.preventDefault()
-        addEventListener('beforeunload', warnBeforeLeaving)
-        try {
-            const restore = await restoreFrom(point.id, values, progress, signal)
-            notify([t('clone.done', { name: restore.name }), ...restore.notes].join(' '))
-            if (!signal.aborted) go('servers', restore.server_id!)
-        } catch (error) {
-            if (!signal.aborted) throw error
-            if (error !== signal.reason) complain(error) // The dialog that would show the error is closed.
-        } finally {
-            // The service refuses this while a restore still reads the point.
-            await call('compute', 'DELETE', '/recovery-points/' + point.id).catch(() =>
-                notify(t('clone.pointLeft', { name: point.name }), true),
+    submit: (values, progress, signal) =>
+        uninterrupted(async () => {
+            const { recovery_point: point } = await call<{ recovery_point: RecoveryPoint }>(
+                'compute',
+                'POST',
+                '/recovery-points',
+                { recovery_point: { server_id: server.id, method: 'snapshot', name: t('clone.point') } },
             )
-            removeEventListener('beforeunload', warnBeforeLeaving)
-        }
-    },
+            try {
+                const restore = await restoreFrom(point.id, values, progress, signal)
+                notify([t('clone.done', { name: restore.name }), ...restore.notes].join(' '))
+                if (!signal.aborted) go('servers', restore.server_id!)
+            } catch (error) {
+                if (!signal.aborted) throw error
+                if (error !== signal.reason) complain(error) // The dialog that would show the error is closed.
+            } finally {
+                // The service refuses this while a restore still reads the point.
+                await call('compute', 'DELETE', '/recovery-points/' + point.id).catch(() =>
+                    notify(t('clone.pointLeft', { name: point.name }), true),
+                )
+            }
+        }),
 })

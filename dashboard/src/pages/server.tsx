@@ -17,6 +17,7 @@ import { ServerPoints } from './recovery'
 import { asking, Awaited, byId, Create, nameColumn, nameOf, Section, stateColumn, Tools } from './resource'
 import { ServerCharts } from './server-charts'
 import { alive, bootDiskOf, flavorText, imageForm, rebuild, rebuildable, restarts, serverActions, tagsOf } from './servers'
+import { SshCommand } from './ssh-command'
 
 const LOG_LINES = 1000, FOLLOW_PX = 40
 
@@ -63,6 +64,7 @@ function Summary({ server: s }: { server: Json }) {
             ['autoRestart', restarts(s) ? '' : t('autoRestartExcluded')], ['created', when(s.created)], ['server.tags', tagsOf(s)],
             ['server.notes', s.description && <span class="server-notes">{s.description}</span>],
         ]} /></section>
+        <section class="card server-ssh"><h2>SSH</h2><SshCommand server={s} /></section>
         {s.status !== 'BUILD' && <ServerCharts server={s} />}
     </>
 }

@@ -1,10 +1,14 @@
-// The ssh command for a new server, or else what keeps SSH from working.
+// The ssh command for a server, or else what keeps SSH from working.
 import { useState } from 'preact/hooks'
 import { get } from '../api/client'
 import type { Server } from '../api/compute'
-import type { SecurityGroupRule } from '../api/network'
+import type { Image } from '../api/image'
+import type { Port, SecurityGroupRule } from '../api/network'
+import { ApiError } from '../base/api'
 import { useLive } from '../base/live'
+import { link } from '../base/route'
 import { shellQuote } from '../base/save'
+import { has } from '../base/session'
 import { t, type Word } from '../base/words'
 import { type Field, Fields, type Values } from '../ui/form'
 import { Trouble } from '../ui/notices'
@@ -14,10 +18,16 @@ import { addressesOf, floatingIps, networks, ports, securityGroups } from './neu
 const SSH_PORT = 22
 const LOGIN = /^\w[\w.-]*$/
 const GENERATED_KEY = /Generated[- ]by/i // The comment of a key pair that the cloud made.
+// The page on which an obstacle is removed.
+const CURES: Partial<Record<Word, [string, Word]>> = {
+    'ssh.noAddress': ['floating', 'floatingIps'],
+    'ssh.closed': ['security', 'securityGroups'],
+}
 
 interface Target {
     address: string
     keyFile: string
+    login: string
 }
 type Access = Target | { obstacle: Word }
 
@@ -29,24 +39,53 @@ const admitsSsh = (rule: SecurityGroupRule, address: string): boolean =>
     (rule.port_range_min ?? SSH_PORT) <= SSH_PORT &&
     (rule.port_range_max ?? SSH_PORT) >= SSH_PORT
 
-async function accessTo(keyName: string | null, portId: string, signal: AbortSignal): Promise<Access> {
-    if (!keyName) return { obstacle: 'ssh.noKey' }
-    const [port, [floating]] = await Promise.all([
-        ports.get(portId, signal),
-        floatingIps.where({ port_id: portId }, signal),
-    ])
-    if (!floating && !(await networks.get(port.network_id, signal))['router:external'])
-        return { obstacle: 'ssh.noAddress' }
+// A key pair is its user's alone, and a key pair, image or group may be deleted or another project's.
+function hidden(error: unknown): undefined {
+    if (error instanceof ApiError && [403, 404].includes(error.status)) return undefined
+    throw error
+}
+
+async function wayIn(port: Port, signal: AbortSignal): Promise<{ address?: string; open?: boolean }> {
+    const [floating] = await floatingIps.where({ port_id: port.id }, signal)
+    if (!floating && !(await networks.get(port.network_id, signal).catch(hidden))?.['router:external']) return {}
     const address = floating?.floating_ip_address ?? addressesOf(port)[0]
-    const groups = await Promise.all(port.security_groups.map(id => securityGroups.get(id, signal)))
-    const rules = groups.flatMap(group => group.security_group_rules)
-    if (port.port_security_enabled && !rules.some(rule => admitsSsh(rule, address))) return { obstacle: 'ssh.closed' }
-    const { keypair } = await get<{ keypair: { public_key: string } }>(
+    if (!address) return {}
+    const groups = await Promise.all(port.security_groups.map(id => securityGroups.get(id, signal).catch(hidden)))
+    const admits = groups.some(group => !group || group.security_group_rules.some(rule => admitsSsh(rule, address)))
+    return { address, open: admits || !port.port_security_enabled }
+}
+
+async function loginOf(server: Server, signal: AbortSignal): Promise<string | undefined> {
+    if (server.image) return (await get<Image>('image', '/images/' + server.image.id, signal)).os_admin_user
+    const { volumeAttachments } = await get<{ volumeAttachments: { volumeId: string; device: string }[] }>(
         'compute',
-        '/os-keypairs/' + encodeURIComponent(keyName),
+        `/servers/${server.id}/os-volume_attachments`,
         signal,
     )
-    return { address, keyFile: GENERATED_KEY.test(keypair.public_key) ? keyName + '.pem' : '' }
+    const boot = volumeAttachments.find(attachment => /da$/.test(attachment.device))
+    type Boot = { volume: { volume_image_metadata?: Pick<Image, 'os_admin_user'> } }
+    return (
+        boot &&
+        (await get<Boot>('volume', '/volumes/' + boot.volumeId, signal)).volume.volume_image_metadata?.os_admin_user
+    )
+}
+
+async function accessTo(server: Server, signal: AbortSignal): Promise<Access> {
+    if (!server.key_name) return { obstacle: 'ssh.noKey' }
+    const its = has('network') ? await ports.where({ device_id: server.id }, signal) : []
+    const ways = await Promise.all(its.map(port => wayIn(port, signal)))
+    const address = ways.find(way => way.open)?.address
+    if (!address) return { obstacle: ways.some(way => way.address) ? 'ssh.closed' : 'ssh.noAddress' }
+    const path = '/os-keypairs/' + encodeURIComponent(server.key_name)
+    const [key, login = ''] = await Promise.all([
+        get<{ keypair: { public_key: string } }>('compute', path, signal).catch(hidden),
+        loginOf(server, signal).catch(hidden),
+    ])
+    return {
+        address,
+        login,
+        keyFile: GENERATED_KEY.test(key?.keypair.public_key ?? '') ? server.key_name + '.pem' : '',
+    }
 }
 
 function commandOf(login: string, { address, keyFile }: Target): string {
@@ -63,8 +102,8 @@ const fields: Field[] = [
     { name: 'keyFile', word: 'ssh.keyFile', hint: 'ssh.keyFileHint' },
 ]
 
-function Command({ target, user }: { target: Target; user: string }) {
-    const [values, setValues] = useState<Values>({ login: user, keyFile: target.keyFile })
+function Command({ target }: { target: Target }) {
+    const [values, setValues] = useState<Values>({ login: target.login, keyFile: target.keyFile })
     const login = String(values.login).trim()
     return (
         <>
@@ -80,13 +119,19 @@ function Command({ target, user }: { target: Target; user: string }) {
     )
 }
 
-export function SshCommand({ server, portId, user = '' }: { server: Server; portId: string; user?: string }) {
-    const { data, error } = useLive('ssh ' + server.id, signal => accessTo(server.key_name, portId, signal))
+function Running({ server }: { server: Server }) {
+    const { data, error } = useLive(`ssh ${server.id} ${server.key_name}`, signal => accessTo(server, signal))
     if (!data) return <Trouble error={error} />
-    if ('obstacle' in data) return <p class="caution">{t(data.obstacle)}</p>
-    return server.status === 'ACTIVE' ? (
-        <Command target={data} user={user} />
-    ) : (
-        <p class="note">{t('ssh.notRunning')}</p>
+    if (!('obstacle' in data)) return <Command target={data} />
+    const cure = CURES[data.obstacle]
+    return (
+        <p class="caution">
+            {t(data.obstacle)} {cure && <a href={link(cure[0])}>{t(cure[1])}</a>}
+        </p>
     )
+}
+
+export function SshCommand({ server }: { server: Server }) {
+    if (server.status !== 'ACTIVE') return <p class="note">{t('ssh.notRunning')}</p>
+    return <Running key={server.id} server={server} />
 }

@@ -1,15 +1,17 @@
 // Whether a packet would pass, and which rule, route or contract decides. Nothing is sent.
+import { Fragment } from 'preact'
 import { useState } from 'preact/hooks'
 import { get } from '../api/client'
-import type { NetworkTrace } from '../api/network'
+import type { NetworkTrace, SecurityGroup, TraceStep } from '../api/network'
 import { link } from '../base/route'
 import { t, type Word } from '../base/words'
 import { type Field, Fields, initialOf, type Values } from '../ui/form'
 import { Trouble } from '../ui/notices'
 import { Head } from '../ui/parts'
 import './networks.css'
-import { isServer, labelled, namedPorts } from './neutron'
-import { literal, pick, portField } from './resource'
+import { isServer, labelled, namedPorts, securityGroups } from './neutron'
+import { byId, literal, nameOf, pick, portField } from './resource'
+import { ruleName } from './security'
 
 const ADDRESS = 'address'
 const VERDICTS: Record<string, [Word, string]> = {
@@ -31,7 +33,6 @@ const STAGES: Record<string, Word> = {
 }
 // The page on which a deciding resource can be changed.
 const PAGES: Record<string, [Word, (id: string) => string]> = {
-    security_group_id: ['securityGroup', id => link('security', id)],
     router_id: ['router', id => link('routers', id)],
     firewall_policy_id: ['firewallPolicy', id => link('firewalls', id)],
     firewall_group_id: ['firewall', () => link('firewalls')],
@@ -40,6 +41,15 @@ const PAGES: Record<string, [Word, (id: string) => string]> = {
     floatingip_id: ['floatingIp', () => link('floating')],
     network_id: ['network', id => link('networks', id)],
 }
+const DIFFERENCES: Record<string, Word> = {
+    port: 'trace.otherPort',
+    protocol: 'trace.otherProtocol',
+    remote: 'trace.otherRemote',
+    ethertype: 'trace.otherEthertype',
+}
+
+// With the security groups, whose rules the page words itself.
+type Traced = NetworkTrace & { groups: SecurityGroup[] }
 
 function fieldsOf(): Field[] {
     const ends = namedPorts().then(all => [
@@ -61,7 +71,7 @@ function fieldsOf(): Field[] {
     ]
 }
 
-async function trace(v: Values): Promise<NetworkTrace> {
+async function trace(v: Values): Promise<Traced> {
     const end = (name: string): string => (v[name] === ADDRESS ? v[name + 'Address'].trim() : v[name])
     const query = new URLSearchParams({
         source: end('source'),
@@ -69,32 +79,77 @@ async function trace(v: Values): Promise<NetworkTrace> {
         protocol: v.protocol,
         ...(v.protocol !== 'icmp' && { port: v.port }),
     })
-    return (await get<{ network_trace: NetworkTrace }>('network', '/network-trace?' + query)).network_trace
+    const [answer, groups] = await Promise.all([
+        get<{ network_trace: NetworkTrace }>('network', '/network-trace?' + query),
+        securityGroups.usable(),
+    ])
+    return { ...answer.network_trace, groups }
 }
 
-function Verdict({ verdict }: { verdict: string }) {
+function Verdict({ verdict, cause }: { verdict: string; cause?: TraceStep['cause'] }) {
     const [word, kind] = VERDICTS[verdict] ?? VERDICTS.unknown
-    return <span class={`state ${kind}`}>{t(word)}</span>
+    return <span class={`state ${kind}`}>{t(cause === 'no_route' ? 'trace.noRoute' : word)}</span>
 }
 
-function Result({ result }: { result: NetworkTrace }) {
+function RuleLink({ id, groupId, groups }: { id: string; groupId: string; groups: SecurityGroup[] }) {
+    const group = byId(groups, groupId)
+    const rule = group?.security_group_rules.find(r => r.id === id)
+    return (
+        <>
+            <a href={link('security', groupId)}>{nameOf(group ?? { id: groupId })}</a> {rule && ruleName(rule, groups)}
+        </>
+    )
+}
+
+function Reason({ step, groups }: { step: TraceStep; groups: SecurityGroup[] }) {
+    const { security_group_id: allowing, security_group_rule_id: rule } = step.resources
+    const { security_groups: checked, nearest_rule: nearest } = step
+    if (step.stage === 'security_group' && allowing)
+        return (
+            <p>
+                {t('trace.allowedBy')} <RuleLink id={rule} groupId={allowing} groups={groups} />
+            </p>
+        )
+    if (!checked?.length) return <p lang="en">{step.reason}</p>
+    return (
+        <>
+            <p>
+                {t('trace.checked')}{' '}
+                {checked.map(group => (
+                    <Fragment key={group.id}>
+                        <a href={link('security', group.id)}>{group.name}</a>{' '}
+                    </Fragment>
+                ))}
+            </p>
+            {nearest && (
+                <p>
+                    {t(DIFFERENCES[nearest.differs])}{' '}
+                    <RuleLink id={nearest.id} groupId={nearest.security_group_id} groups={groups} />
+                </p>
+            )}
+        </>
+    )
+}
+
+function Result({ result }: { result: Traced }) {
     return (
         <section class="card">
             <h2>
-                {result.source_ip} → {result.destination_ip}: <Verdict verdict={result.verdict} />
+                {result.source_ip} → {result.destination_ip}:{' '}
+                <Verdict verdict={result.verdict} cause={result.steps.at(-1)?.cause} />
             </h2>
             <ol class="trace">
                 {result.steps.map((step, i) => (
                     <li key={i}>
                         <b>{STAGES[step.stage] ? t(STAGES[step.stage]) : step.stage}</b>{' '}
                         <Verdict verdict={step.verdict} />
-                        <p lang="en">{step.reason}</p>
+                        <Reason step={step} groups={result.groups} />
                         {Object.entries(step.resources ?? {}).map(
                             ([kind, id]) =>
                                 PAGES[kind] && (
-                                    <a key={kind} href={PAGES[kind][1](id)}>
-                                        {t(PAGES[kind][0])}
-                                    </a>
+                                    <p key={kind}>
+                                        <a href={PAGES[kind][1](id)}>{t(PAGES[kind][0])}</a> {step.names?.[kind]}
+                                    </p>
                                 ),
                         )}
                     </li>
@@ -107,7 +162,7 @@ function Result({ result }: { result: NetworkTrace }) {
 export function Trace() {
     const [fields] = useState(fieldsOf)
     const [values, setValues] = useState(() => initialOf(fields))
-    const [outcome, setOutcome] = useState<{ of?: Values; result?: NetworkTrace; error?: unknown }>({})
+    const [outcome, setOutcome] = useState<{ of?: Values; result?: Traced; error?: unknown }>({})
     const run = (event: Event) => {
         event.preventDefault()
         trace(values).then(

@@ -6,7 +6,7 @@ import { link } from '../base/route'
 import { t, type Word } from '../base/words'
 import { tell } from '../ui/dialog'
 import type { Field, Values } from '../ui/form'
-import { Trouble } from '../ui/notices'
+import { complain, Trouble } from '../ui/notices'
 import { Copy, Facts, Head, State } from '../ui/parts'
 import type { Action } from '../ui/table'
 import { isInterface, labelled, ports, routers, usableSubnets } from './neutron'
@@ -125,9 +125,11 @@ const newConnection = (): Form => ({
             const service =
                 (await services.own()).find(s => s.router_id === v.router && !s.subnet_id) ??
                 (await make(services, { name: (await routers.get(v.router)).name, router_id: v.router }))
+            // The ticks of a router that was chosen before are still among the values.
+            const subnets = (await subnetsBehind(v.router)).map(s => s.value).filter(id => v.subnets.includes(id))
             await make(connections, {
                 ...peerBody(v),
-                ...(await makeEndpoints(make, v)),
+                ...(await makeEndpoints(make, { ...v, subnets })),
                 vpnservice_id: service.id,
                 ikepolicy_id: (await make(ikePolicies, { ...policy, ike_version: v.ike })).id,
                 ipsecpolicy_id: (await make(espPolicies, policy)).id,
@@ -185,7 +187,7 @@ const editConnection = (c: ConnectionRow): Form => ({
                 ...(c.local_ep_group_id ? await makeEndpoints(make, v) : { peer_cidrs: splitList(v.cidrs) }),
             }),
         )
-        await removeSpareParts(c)
+        await removeSpareParts(c).catch(complain) // The change is saved, so the form must not offer it again.
     },
 })
 
