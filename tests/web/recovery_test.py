@@ -54,6 +54,21 @@ CUT_CELLS = '''
         .map(td => td.innerText)
 '''
 
+# Scrolls through a list in small steps, as a finger does. Gives how many of its rows never came into view.
+MISSED_ROWS = '''return (async () => {
+    const box = document.querySelector('.rows'), seen = new Set(), view = box.getBoundingClientRect()
+    const count = Number(box.querySelector('table').ariaRowCount)
+    for (let steps = 0; steps < 5 * count && seen.size < count; steps++) {
+        for (const row of box.querySelectorAll('tr[data-id]')) {
+            const {top, bottom} = row.getBoundingClientRect()
+            if (bottom > view.top && top < view.bottom) seen.add(row.ariaRowIndex)
+        }
+        box.scrollTop += 20
+        await new Promise(done => requestAnimationFrame(() => setTimeout(done)))
+    }
+    return count - seen.size
+})()'''
+
 
 class Records(Things):
     def all(self, query=''):
@@ -257,6 +272,8 @@ def narrow_korean(site):
                 'return [...document.querySelectorAll(".rows td")].map(td => td.innerText).join("\\n")')))
             browser.picture('korean-' + page)
             check(not browser.js(CUT_CELLS), (page, browser.js(CUT_CELLS)))
+            if page == 'activity':
+                check(browser.js(MISSED_ROWS) == 0, 'rows that wrap cannot be reached')
     finally:
         browser.resize(WIDE)
         browser.js('localStorage.removeItem("language")')

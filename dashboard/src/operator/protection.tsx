@@ -233,7 +233,7 @@ function Gaps({ status: { unprotected, searching } }: { status: Status }) {
     const cause = (gap: Item) => gap.error ?? t(gap.working ? 'protect.waiting' : 'protect.notBegun')
     return (
         <List
-            word="protect.gaps"
+            word="protect.pending"
             about={unprotected.length >= ITEMS_SHOWN && t('jobs.cut', { count: unprotected.length })}
             rows={[...unprotected].sort((a, b) => Number(!a.error) - Number(!b.error))}
             id={itemId}
