@@ -19,7 +19,7 @@ rclone ringstack s3cmd ssh swift ubuntu xz Ctrl Esc Shift admin member reader ro
 """.split())
 # A place for a value, a quoted command or setting, an option, and whatever has the marks of a URL, path or identifier.
 CODE = re.compile(r"\{\w+\}|'[ -&(-~]+'|--[\w-]+|[!-~]*(?:[/_=]|\w[.:]+\w|\.[a-z])[!-~]*", re.ASCII)
-UNCHECKED = 'admin.propertiesHint', 'manualMissing', 'noFlavors', 'restoreSuspendedText'   # They have code without quotes.
+UNCHECKED = 'admin.propertiesHint', 'manualMissing', 'noFlavors'   # They have code without quotes.
 failed = 0
 
 
