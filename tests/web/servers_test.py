@@ -460,6 +460,8 @@ def real_guest(site):
     browser.until('login: at ' + url, lambda: 'login:' in screen_text(browser))
     browser.driver.close()
     browser.driver.switch_to.window(page)
+    downloads = {'behavior': 'allow', 'downloadPath': os.path.join(site.cloud.dir, 'downloads')}
+    browser.driver.execute_cdp_cmd('Browser.setDownloadBehavior', downloads)  # The driver resets it for a new tab.
 
     follow(browser, 'Serial console')
     browser.find('.xterm')

@@ -134,10 +134,9 @@ function Plan({ machine, values, job }: { machine: Machine; values: Values; job:
     const [{ of, plan, error }, setResult] = useState<{ of?: object; plan?: ImportPlan; error?: unknown }>({})
     const [usable, setUsable] = useState<Option[]>([])
     const message = useStore(job.message)
-    const options = useMemo(() => {
-        const chosen = Object.entries<unknown>(values).filter(([, value]) => typeof value === 'string' && value.trim())
-        return { ...Object.fromEntries(chosen), ...maps }
-    }, [values, maps])
+    const chosen = Object.entries<unknown>(values).filter(([, value]) => typeof value === 'string' && value.trim())
+    // By content: a field that is left without a change must not take the plan from under a click on the button.
+    const options = useMemo(() => ({ ...Object.fromEntries(chosen), ...maps }), [JSON.stringify(chosen), maps])
     useEffect(() => {
         if (message) return undefined // A run that stops may leave uploads, so the plan is read again after it.
         const stop = new AbortController()
