@@ -784,8 +784,7 @@ def network_cut(site):
         retry()
         site.until('the file', lambda: box.read('silent') == files['00'] * 16)
     finally:
-        driver.execute_cdp_cmd('Network.emulateNetworkConditions',
-                               {'offline': False, 'latency': 0, 'downloadThroughput': -1, 'uploadThroughput': -1})
+        driver.delete_network_conditions()
         driver.refresh()
 
 
