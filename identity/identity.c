@@ -1,14 +1,18 @@
-/* identity/identity.c - beginning and end of the room's object, and its two tasks.
+/* identity/identity.c - beginning and end of the room's object, and its tasks.
  *
  * "identity.follow" keeps the model up to date; "identity.maintain" rotates token
- * keys and forgets revocations that are over. The object lives until both ended. */
+ * keys and forgets revocations that are over; "identity.key_uses" records when access
+ * keys were used. The object lives until all have ended. */
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/log.h"
 #include "identity/policy.h"
 #include "identity/external.h"
+#include "identity/key_use.h"
 #include "identity/private.h"
+
+enum { KEY_USES_WRITE_S = 2 };
 
 static void unref(struct identity *identity)
 {
@@ -25,6 +29,7 @@ static void unref(struct identity *identity)
     token_ring_free(identity->ring);
     password_guard_free(identity->guard);
     policy_set_free(identity->policy);
+    key_uses_free(identity->key_uses);
     free(identity->directory_failures);
     free(identity);
 }
@@ -71,19 +76,32 @@ WAITS static void maintain_run(void *arg)
     unref(identity);
 }
 
+WAITS static void key_uses_run(void *arg)
+{
+    struct identity *identity = arg;
+
+    identity->tasks[2] = task_self();
+    while (!identity->closing && task_sleep(KEY_USES_WRITE_S * NS_PER_S) == 0)
+        key_uses_write(identity);
+    identity->tasks[2] = NULL;
+    unref(identity);
+}
+
 static int start(struct identity *identity)
 {
-    identity->refs++;
-    int rc = env_spawn(identity->env, "identity.follow", follow_run, identity);
-    if (rc) {
-        identity->refs--;
-        return rc;
+    static const struct { const char *name; void (*run)(void *arg); } tasks[] = {
+        { "identity.follow", follow_run }, { "identity.maintain", maintain_run }, { "identity.key_uses", key_uses_run },
+    };
+
+    for (size_t i = 0; i < sizeof tasks / sizeof tasks[0]; i++) {
+        identity->refs++;
+        int rc = env_spawn(identity->env, tasks[i].name, tasks[i].run, identity);
+        if (rc) {
+            identity->refs--;
+            return rc;
+        }
     }
-    identity->refs++;
-    rc = env_spawn(identity->env, "identity.maintain", maintain_run, identity);
-    if (rc)
-        identity->refs--;
-    return rc;
+    return 0;
 }
 
 int identity_new(struct env *env, struct control *control, const struct identity_options *options,
@@ -107,11 +125,12 @@ int identity_new(struct env *env, struct control *control, const struct identity
     json_object_seed((size_t)env_random64(env));
     external_init(identity);
     identity->ring = token_ring_new();
+    identity->key_uses = key_uses_new();
     identity->guard = password_guard_new(env, options->weak_passwords);
     int rc = model_init(&identity->model, env, control);
     if (rc == 0 && (rc = rules_parse(options->password_rules, &identity->rules, err)) != 0)
         goto fail;
-    if (rc || identity->ring == NULL || identity->guard == NULL) {
+    if (rc || identity->ring == NULL || identity->guard == NULL || identity->key_uses == NULL) {
         rc = error_set(err, -ENOMEM, "out of memory");
         goto fail;
     }
@@ -173,7 +192,7 @@ struct identity *identity_free(struct identity *identity)
 {
     if (identity) {
         identity->closing = true;
-        for (int i = 0; i < 2; i++) {
+        for (size_t i = 0; i < sizeof identity->tasks / sizeof identity->tasks[0]; i++) {
             if (identity->tasks[i])
                 task_cancel(identity->tasks[i]);
         }

@@ -78,7 +78,8 @@ struct identity {
     uint16_t               port_base;
     bool                   tls, closing;
     uint32_t               refs;          /* The owner's and the tasks'. */
-    struct task           *tasks[2];
+    struct task           *tasks[3];
+    struct key_uses       *key_uses;      /* key_use.h */
     struct task           *syncer;        /* Reads the directories: external.c. */
     struct wait_group      syncing;
     atomic_bool            sync_ends;

@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "identity/resource.h"
+#include "identity/key_use.h"
 #include "identity/retire.h"
 
 enum { AT_ONCE = 100 };   /* Grants swept in one transaction. */
@@ -114,8 +115,10 @@ static void drop_credential(struct sweep *s, const struct mirror_record *object)
     const Rs__IdentityCredential *credential = MIRROR_MESSAGE(object, Rs__IdentityCredential);
 
     txn_drop(&s->w, CONTROL_DELETE, "%s", object->key);
-    if (credential->access_hash[0])
-        txn_drop(&s->w, CONTROL_DELETE, "name/access//%s", credential->access_hash);
+    if (!credential->access_hash[0])
+        return;
+    txn_drop(&s->w, CONTROL_DELETE, "name/access//%s", credential->access_hash);
+    key_use_drop(&s->w, credential);
 }
 
 int remove_credential(struct identity *identity, const char *id)
@@ -142,7 +145,7 @@ static bool is_orphan(struct identity *identity, const Rs__IdentityCredential *c
            (credential->project_id[0] && model_project(&identity->model, credential->project_id) == NULL);
 }
 
-enum { FEW = 14 };   /* Two deletes and one condition each. */
+enum { FEW = 14 };   /* Three deletes and one condition each. */
 
 /* What IAM kept of projects that are gone. */
 WAITS static int sweep_iam(struct identity *identity)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "identity/key_use.h"
 #include "identity/maker.h"
 #include "identity/resource.h"
 
@@ -242,7 +243,10 @@ static int exchange(struct identity *identity, struct http_request *rq, const js
     json_decref(ec2.json);
     if (rc == 0 && !is_young(identity, credentials))
         rc = -E_UNAUTHORIZED;
-    return rc ? rc : login_by_key(identity, record->user_id, record->project_id, ret_text, ret_who, &err);
+    if (rc)
+        return rc;
+    key_use_note(identity, record->id, env_wall(identity->env) / NS_PER_S);
+    return login_by_key(identity, record->user_id, record->project_id, ret_text, ret_who, &err);
 }
 
 WAITS static void answer_signed(struct identity *identity, struct http_request *rq, bool with_token,

@@ -5,6 +5,7 @@
 #include "base/schedule/flow_usage.h"
 #include "base/http/subject.h"
 #include "base/log.h"
+#include "identity/key_use.h"
 #include "proxy/aws/call.h"
 #include "proxy/aws/account.h"
 #include "proxy/aws/auth.h"
@@ -121,6 +122,7 @@ static int identify(struct aws_call *c)
         return c->op && c->op->anonymous ? 0 : aws_signature_error(c, S3_MISSING_SECURITY_HEADER);
     *who = *proved;   /* The original may go with the next wait. */
     c->who = who;
+    key_use_note(c->aws->identity, auth->who ? who->via_id : "", options.now_s);
     c->rq->user = slice_str(who->user_id);
     c->rq->project = slice_str(who->project_id);
     task_charge_project(c->rq->project);

@@ -1,6 +1,8 @@
 /* proxy/aws/policy_parse.c - from the JSON of a policy to its compiled form; see policy.h. */
+#include <stdio.h>
 #include <stdlib.h>
 
+#include "base/http/http.h"
 #include "base/json.h"
 #include "base/words.h"
 #include "proxy/aws/policy_private.h"
@@ -13,11 +15,25 @@ struct parser {
     enum policy_use use;
     struct slice   bucket;
     bool           variables;   /* Version 2012-10-17 knows "${...}". */
+    size_t         statement;   /* The one being read, from 1; 0: none. */
 };
 
 static int malformed(struct parser *p, const char *why)
 {
-    return error_set(p->err, S3_MALFORMED_POLICY, "%s", why);
+    return p->statement ? error_set(p->err, S3_MALFORMED_POLICY, "%s See statement %zu.", why, p->statement)
+                        : error_set(p->err, S3_MALFORMED_POLICY, "%s", why);
+}
+
+/* Also quotes the text that is wrong, unless that is long. */
+static int malformed_at(struct parser *p, const char *why, struct slice text)
+{
+    enum { QUOTED_MAX = 100 };
+    char both[ERROR_TEXT_MAX];
+
+    if (text.size > QUOTED_MAX || !http_is_value(text))
+        return malformed(p, why);
+    snprintf(both, sizeof both, "%s \"%.*s\" is the cause.", why, SLICE_ARG(text));
+    return malformed(p, both);
 }
 
 /* A value that may stand alone or in a list: how many there are, and the i-th. */
@@ -260,7 +276,7 @@ static int read_action(struct parser *p, const json_t *value, struct policy_stat
         return malformed(p, "An action is not a string.");
     if (!of_s3) {
         if (!colon || colon == text.data || colon + 1 == text.data + text.size)
-            return malformed(p, "Policy has invalid action.");
+            return malformed_at(p, "Policy has invalid action.", text);
         name = slice_from(text, (size_t)(colon - text.data) + 1);
         rc = compile_string(p, slice_of(text.data, (size_t)(colon - text.data)), true, &service);
         of_s3 = rc == 0 && s3_policy_fits(service.codes, service.count, SLICE("s3"), true);
@@ -268,7 +284,7 @@ static int read_action(struct parser *p, const json_t *value, struct policy_stat
     if (rc == 0)
         rc = compile_string(p, name, true, &pattern);
     if (rc == 0 && !(of_s3 && add_s3_actions(&pattern, s)) && p->use == POLICY_OF_BUCKET)
-        return malformed(p, "Policy has invalid action.");
+        return malformed_at(p, "Policy has invalid action.", text);
     if (rc == 0 && p->use != POLICY_OF_BUCKET)
         rc = compile_string(p, text, true, &s->others[s->other_count++]);
     return rc;
@@ -322,11 +338,11 @@ static int read_resource(struct parser *p, const json_t *value, struct policy_st
     if (slice_is(text, "*"))
         return add_resource(p, s, text, RESOURCE_OF_S3 | RESOURCE_OF_OTHERS);
     if (!split_arn(text, part))
-        return malformed(p, "Policy has invalid resource.");
+        return malformed_at(p, "Policy has invalid resource.", text);
     if (p->use != POLICY_OF_BUCKET)
         return read_any_resource(p, text, part, s);
     if (!slice_is(part[2], "s3") || (part[3].size && !slice_is(part[3], "*")) || (part[4].size && !slice_is(part[4], "*")))
-        return malformed(p, "Policy has invalid resource.");
+        return malformed_at(p, "Policy has invalid resource.", text);
     int rc = add_resource(p, s, part[5], RESOURCE_OF_S3);
     if (rc || compiled->variables)
         return rc;
@@ -334,7 +350,7 @@ static int read_resource(struct parser *p, const json_t *value, struct policy_st
         bucket_size++;
     return s3_policy_fits(compiled->codes, bucket_size, p->bucket, false)
                ? 0
-               : malformed(p, "Policy has invalid resource.");
+               : malformed_at(p, "Policy has invalid resource.", text);
 }
 
 static int read_resources(struct parser *p, const json_t *value, struct policy_statement *s)
@@ -410,7 +426,7 @@ static int read_operator(struct parser *p, const char *text, struct policy_condi
             ret->op = &operators[i];
             return 0;
         }
-    return malformed(p, "Policy has an invalid condition operator.");
+    return malformed_at(p, "Policy has an invalid condition operator.", name);
 }
 
 /* Strings, numbers and truth values may be written as such or as strings. */
@@ -440,7 +456,7 @@ static int read_value(struct parser *p, const struct policy_operator *op, const 
     case FAMILY_IP: fits = s3_policy_ip(text, &ret->ip); break;
     default: return compile_string(p, text, op->wild, &ret->text);
     }
-    return fits ? 0 : malformed(p, "A condition's value does not fit its operator.");
+    return fits ? 0 : malformed_at(p, "A condition's value does not fit its operator.", text);
 }
 
 /* Keys of S3 that no request will ever have are mistakes, which in a Deny would fail open. */
@@ -503,7 +519,7 @@ static int read_condition(struct parser *p, const char *op, const char *key, con
     if (!ret->key.data)
         return -ENOMEM;
     if (ret->key.size == 0 || !key_known(ret->key))
-        return malformed(p, "Policy has an invalid condition key.");
+        return malformed_at(p, "Policy has an invalid condition key.", slice_str(key));
     if (list_size(values) == 0)
         return malformed(p, "A condition has no values.");
     ret->values = arena_array(p->arena, struct policy_value, list_size(values));
@@ -546,7 +562,8 @@ static int read_conditions(struct parser *p, json_t *object, struct policy_state
 
 /* --- Statements. --- */
 
-static bool fields_known(json_t *object, const char *const *names, size_t count)
+/* The first field that is none of these; NULL. */
+static const char *unknown_field(json_t *object, const char *const *names, size_t count)
 {
     const char *name;
     json_t     *value;
@@ -556,9 +573,9 @@ static bool fields_known(json_t *object, const char *const *names, size_t count)
         for (size_t i = 0; i < count; i++)
             known |= strcmp(name, names[i]) == 0;
         if (!known)
-            return false;
+            return name;
     }
-    return true;
+    return NULL;
 }
 
 /* Exactly one of two fields; NULL: none, or both. */
@@ -573,10 +590,12 @@ static json_t *one_of(json_t *object, const char *name, const char *not_name, bo
 /* Which elements the statement has to have, and which it must not. */
 static int check_elements(struct parser *p, const json_t *principal, const json_t *action, const json_t *resource)
 {
-    if (!action || (!resource && p->use != POLICY_OF_TRUST) || (!principal && p->use != POLICY_OF_PRINCIPAL))
-        return malformed(p, p->use == POLICY_OF_BUCKET
-                                ? "A statement needs one principal, action and resource element each."
-                                : "A statement lacks an element, or has it twice.");
+    if (!action)
+        return malformed(p, "A statement needs either Action or NotAction.");
+    if (!resource && p->use != POLICY_OF_TRUST)
+        return malformed(p, "A statement needs either Resource or NotResource.");
+    if (!principal && p->use != POLICY_OF_PRINCIPAL)
+        return malformed(p, "A statement needs either Principal or NotPrincipal.");
     if (resource && p->use == POLICY_OF_TRUST)
         return malformed(p, "Has prohibited field Resource");
     /* "Everybody" says nothing here; Ceph's gateway takes it, too. */
@@ -593,8 +612,11 @@ static int read_statement(struct parser *p, json_t *object, struct policy_statem
     bool    not_action;
     int     rc;
 
-    if (!json_is_object(object) || !fields_known(object, names, sizeof names / sizeof *names))
-        return malformed(p, "A statement is not valid: unknown field, or no object.");
+    if (!json_is_object(object))
+        return malformed(p, "A statement is not valid: it is no object.");
+    const char *unknown = unknown_field(object, names, sizeof names / sizeof *names);
+    if (unknown)
+        return malformed_at(p, "A statement is not valid: unknown field.", slice_str(unknown));
     sid = json_object_get(object, "Sid");
     effect = json_object_get(object, "Effect");
     condition = json_object_get(object, "Condition");
@@ -649,8 +671,11 @@ static int read_policy(struct parser *p, json_t *root)
     size_t  count;
     int     rc = 0;
 
-    if (!json_is_object(root) || !fields_known(root, names, sizeof names / sizeof *names))
-        return malformed(p, "The policy is not valid: unknown field, or no object.");
+    if (!json_is_object(root))
+        return malformed(p, "The policy is not valid: it is no object.");
+    const char *unknown = unknown_field(root, names, sizeof names / sizeof *names);
+    if (unknown)
+        return malformed_at(p, "The policy is not valid: unknown field.", slice_str(unknown));
     version = json_object_get(root, "Version");
     id = json_object_get(root, "Id");
     list = json_object_get(root, "Statement");
@@ -671,6 +696,7 @@ static int read_policy(struct parser *p, json_t *root)
     if (!p->policy->statements)
         return -ENOMEM;
     for (size_t i = 0; rc == 0 && i < count; i++) {
+        p->statement = i + 1;
         rc = read_statement(p, (json_t *)(uintptr_t)list_at(list, i), &p->policy->statements[i]);
         p->policy->statement_count++;
     }
@@ -679,8 +705,9 @@ static int read_policy(struct parser *p, json_t *root)
 
 static int parse(struct parser *p, struct slice json, struct s3_policy **ret_policy)
 {
-    json_t *root;
-    int     rc;
+    struct error why = { 0 };
+    json_t      *root;
+    int          rc;
 
     if (json.size == 0)
         return malformed(p, "The policy is empty.");
@@ -689,8 +716,8 @@ static int parse(struct parser *p, struct slice json, struct s3_policy **ret_pol
     p->policy = arena_new(p->arena, struct s3_policy);
     if (!p->policy)
         return -ENOMEM;
-    if (json_parse(json, S3_POLICY_BYTES_MAX, &root, NULL))
-        return malformed(p, "Policies must be valid JSON, beginning with '{', without repeated names.");
+    if (json_parse(json, S3_POLICY_BYTES_MAX, &root, &why))
+        return error_set(p->err, S3_MALFORMED_POLICY, "Policies must be valid JSON, beginning with '{', without repeated names (%s).", why.text);
     rc = read_policy(p, root);
     json_decref(root);
     if (rc == 0)

@@ -40,6 +40,7 @@ static const struct aws_operation operations[] = {
     OP(UpdateAccessKey, iam_update_key, USER),
     OP(DeleteAccessKey, iam_delete_key, USER),
     OP(ListAccessKeys, iam_list_keys, USER),
+    OP(GetAccessKeyLastUsed, iam_get_key_use, USER),
 
     OP(CreatePolicy, iam_create_policy, POLICY),
     OP(GetPolicy, iam_get_entity, POLICY),
@@ -69,9 +70,10 @@ static const struct aws_operation operations[] = {
     OP(ListVirtualMFADevices, iam_list_none, KINDS), OP(ListAccountAliases, iam_list_none, KINDS),
 
     { .name = "GetLoginGroupName", .fn = iam_get_login_group_name },
+    { .name = "GetPolicyFindings", .fn = iam_check_policy },
     /* Not built: 501. */
 #define NOT(operation) { .name = #operation }
-    NOT(GetAccessKeyLastUsed), NOT(GetAccountAuthorizationDetails), NOT(SimulateCustomPolicy), NOT(SimulatePrincipalPolicy),
+    NOT(GetAccountAuthorizationDetails), NOT(SimulateCustomPolicy), NOT(SimulatePrincipalPolicy),
     NOT(GetContextKeysForCustomPolicy), NOT(GetContextKeysForPrincipalPolicy), NOT(GenerateCredentialReport), NOT(GetCredentialReport),
     NOT(GenerateServiceLastAccessedDetails), NOT(GetServiceLastAccessedDetails),
     NOT(CreateAccountAlias), NOT(DeleteAccountAlias),

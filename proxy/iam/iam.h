@@ -129,17 +129,21 @@ WAITS int iam_get_version(struct aws_call *c);
 WAITS int iam_list_versions(struct aws_call *c);
 WAITS int iam_delete_version(struct aws_call *c);
 WAITS int iam_default_version(struct aws_call *c);
-/* iam_member.c: groups' members, access keys, the account. */
+/* iam_member.c: groups' members, the account. */
 WAITS int iam_add_member(struct aws_call *c);
 WAITS int iam_remove_member(struct aws_call *c);
 WAITS int iam_list_groups_of(struct aws_call *c);
 WAITS int iam_get_login_group_name(struct aws_call *c);
 int iam_check_login_group(struct aws_call *c, const char *path, const char *name);   /* InvalidInput: it could have no members. */
+WAITS int iam_summary(struct aws_call *c);
+/* iam_key.c */
 WAITS int iam_create_key(struct aws_call *c);
 WAITS int iam_update_key(struct aws_call *c);
 WAITS int iam_delete_key(struct aws_call *c);
 WAITS int iam_list_keys(struct aws_call *c);
-WAITS int iam_summary(struct aws_call *c);
+WAITS int iam_get_key_use(struct aws_call *c);
+/* iam_check.c */
+WAITS int iam_check_policy(struct aws_call *c);
 /* iam_provider.c */
 WAITS int iam_create_provider(struct aws_call *c);
 WAITS int iam_get_provider(struct aws_call *c);

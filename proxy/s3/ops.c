@@ -2,6 +2,7 @@
  *
  * A row without a function is answered 501 NotImplemented. Order matters within a level and method: rows with a
  * query parameter or header come before the plain one. */
+#include "proxy/s3/explain.h"
 #include "proxy/s3/call.h"
 
 #define OBJECT(name, method, query, header, action, version_action, ...) \
@@ -122,6 +123,7 @@ const struct s3_operation s3_operations[] = {
     BUCKET("DeleteBucket", "DELETE", NULL, DELETE_BUCKET, IN_BUCKET(s3_delete_bucket)),
 
     /* The service. POST is for other services (proxy/aws). */
+    { "GetAccessExplanation", S3_SERVICE, "GET", "explain-access", NULL, S3_DO_NOTHING, S3_DO_NOTHING, .fn = s3_explain_access },
     { "ListBuckets", S3_SERVICE, "GET", NULL, NULL, S3_DO_LIST_ALL_MY_BUCKETS, S3_DO_NOTHING, .fn = s3_list_buckets },
 };
 const size_t s3_operation_count = sizeof s3_operations / sizeof *s3_operations;

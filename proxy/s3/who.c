@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/schedule/flow_usage.h"
+#include "identity/key_use.h"
 #include "proxy/object/checksum.h"
 #include "proxy/s3/body.h"
 #include "proxy/s3/receive.h"
@@ -35,6 +36,7 @@ int s3_become(struct s3_call *c, const struct identity_context *who)
         return -ENOMEM;
     *copy = *who;   /* The original may go with the next wait. */
     c->who = copy;
+    key_use_note(c->s3->identity, copy->via == IDENTITY_DIRECT ? copy->via_id : "", env_wall(c->rq->env) / NS_PER_S);
     c->rq->user = slice_str(copy->user_id);
     c->rq->project = slice_str(copy->project_id);
     task_charge_project(c->rq->project);
