@@ -22,6 +22,7 @@ enum {
 
 struct api_client {
     struct text root;
+    json_t *catalog;
     char token_header[TOKEN_MAX]; /* "": not logged in. */
 };
 
@@ -39,6 +40,7 @@ struct transfer {
     const char *body;                /* JSON, or NULL. */
     const struct api_upload *upload; /* Or NULL. */
     int fd;                          /* Gets the body of an answer with status 200; -1: 'answer' does. */
+    const char *header;              /* Or NULL. */
     struct http_exchange exchange;
     char *piece; /* Of the upload. */
     uint64_t uploaded;
@@ -96,12 +98,12 @@ WAITS static void run_transfer(struct env *env, void *arg)
     const char *headers[] = {t->upload ? t->upload->type_header : "Content-Type: application/json",
                              t->upload ? "Accept: application/json"
                                        : "Accept: */*", /* Glance's errors are HTML otherwise. */
-                             token_header};
+                             token_header, t->header};
     const struct http_session_options options = {.ca_file = variable("OS_CACERT"), .of_command = true};
     struct http_session *session = http_session_new(env, &options);
 
     x->headers = headers;
-    x->header_count = token_header[0] ? 3 : 2;
+    x->header_count = token_header[0] ? 3 + (t->header != NULL) : 2;
     x->deadline = t->fd >= 0 || t->upload ? INT64_MAX : env_now(env) + TIMEOUT_S * NS_PER_S;
     t->rc = session ? http_exchange(session, x, &t->why) : error_set(&t->why, -ENOMEM, "no memory");
     struct slice token = http_exchange_header(x, "X-Subject-Token");
@@ -218,7 +220,7 @@ static const char *finish_url(struct text *url)
     return url->failed ? "" : url->data;
 }
 
-static int log_in(struct api_client *c, const char *type, const char *version, struct error *err)
+static int log_in(struct api_client *c, struct error *err)
 {
     const char *keystone = variable("OS_AUTH_URL");
     json_t *auth = keystone ? credentials() : NULL;
@@ -236,14 +238,27 @@ static int log_in(struct api_client *c, const char *type, const char *version, s
     text_done(&tokens);
     if (!answer)
         return -EIO;
-    const char *endpoint = endpoint_of(json_object_get(json_object_get(answer, "token"), "catalog"), type);
-    bool usable = endpoint && c->token_header[0];
-    if (usable)
-        add_root(&c->root, endpoint, version);
+    c->catalog = json_incref(json_object_get(json_object_get(answer, "token"), "catalog"));
     json_decref(answer);
-    return usable ? 0
-                  : error_set(err, -ENOENT, "the catalog has no %s endpoint for this region and interface",
-                              type);
+    return 0;
+}
+
+int api_client_select(struct api_client *c, const char *type, const char *version, struct error *err)
+{
+    const char *endpoint = endpoint_of(c->catalog, type);
+
+    if (!endpoint || !c->token_header[0])
+        return error_set(err, -ENOENT, "the catalog has no %s endpoint for this region and interface", type);
+    c->root.size = 0;
+    add_root(&c->root, endpoint, version);
+    return 0;
+}
+
+void api_client_ascend(struct api_client *c)
+{
+    const char *slash = memrchr(c->root.data, '/', c->root.size);
+
+    c->root.size = slash ? (size_t)(slash - c->root.data) : 0;
 }
 
 struct api_client *api_client_open(const char *type, const char *version, struct error *err)
@@ -255,7 +270,7 @@ struct api_client *api_client_open(const char *type, const char *version, struct
         return NULL;
     }
     c->root.limit = HTTP_EXCHANGE_URL_MAX;
-    return log_in(c, type, version, err) ? api_client_free(c) : c;
+    return log_in(c, err) || api_client_select(c, type, version, err) ? api_client_free(c) : c;
 }
 
 struct api_client *api_client_free(struct api_client *c)
@@ -263,6 +278,7 @@ struct api_client *api_client_free(struct api_client *c)
     if (c == NULL)
         return NULL;
     text_done(&c->root);
+    json_decref(c->catalog);
     free(c);
     return NULL;
 }
@@ -298,8 +314,8 @@ static json_t *call_into(struct api_client *c, const struct api_request *call, i
         add_escaped(&url, "=", call->query[i + 1]);
         separator = "&";
     }
-    json_t *answer =
-        request(&(struct transfer){c, body, call->upload, .fd = fd}, call->method, finish_url(&url), err);
+    json_t *answer = request(&(struct transfer){c, body, call->upload, .fd = fd, .header = call->header},
+                             call->method, finish_url(&url), err);
     free(body);
     text_done(&url);
     return answer;

@@ -13,6 +13,11 @@ struct api_client;
 struct api_client *api_client_open(const char *type, const char *version, struct error *err);
 struct api_client *api_client_free(struct api_client *client); /* Accepts NULL; returns NULL. */
 
+/* Turns to another service of the catalog, with the same token. */
+int api_client_select(struct api_client *client, const char *type, const char *version, struct error *err);
+/* Drops the last segment of the service's root: that of Swift is the user's own account. */
+void api_client_ascend(struct api_client *client);
+
 /* A body of bytes, which may take any time. */
 struct api_upload {
     size_t (*read)(void *ctx, char *out,
@@ -29,6 +34,7 @@ struct api_request {
     const char *const *query; /* Names and values, ended by a NULL name. NULL values are left out. */
     const json_t *body;
     const struct api_upload *upload;
+    const char *header; /* One more, as "Name: value"; may be NULL. */
 };
 /* The answer is the caller's. NULL: it failed. */
 json_t *api_client_call(struct api_client *client, const struct api_request *call, struct error *err);

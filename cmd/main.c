@@ -39,7 +39,7 @@ static const struct subcommand commands[] = {
     { "usage", "show what each project stores and runs", cmd_usage },
     { "pci", "list this host's GPUs and other PCI devices, and offer them to servers", cmd_pci },
     { "login", "let users log in by LDAP, Active Directory or OpenID Connect", cmd_login },
-    { "project", "show what a project owns, or remove it with all of that", cmd_project },
+    { "project", "create a project, show what it owns, or remove it with all of that", cmd_project },
     { "user", "list the keys that a user has made, or hand them to the projects", cmd_user },
     { "target", "register outside S3 endpoints for backups and replication", cmd_target },
     { "protect", "keep backups of a project, or of the whole cloud, at a target", cmd_protect },

@@ -4,6 +4,7 @@
 
 #include "cmd/client.h"
 #include "cmd/commands.h"
+#include "cmd/project_create.h"
 
 enum { PAUSE_MS = 500, IDLE_ROUNDS_MAX = 1200 /* Ten minutes in which nothing was deleted. */ };
 
@@ -136,12 +137,14 @@ static int run_list(int argc, char **argv)
 int cmd_project(int argc, char **argv)
 {
     static const struct subcommand commands[] = {
+        {"create", "create a project with its members and quotas", run_project_create},
         {"list", "list all projects", run_list},
         {"show", "list what a project owns", run_show},
         {"remove", "delete a project with all that it owns", run_remove},
         {0},
     };
 
-    return run_subcommand("ringstack project", "Show what a project owns, or remove it with all of that.",
-                          commands, argc, argv);
+    return run_subcommand("ringstack project",
+                          "Create a project, show what it owns, or remove it with all of that.", commands,
+                          argc, argv);
 }
