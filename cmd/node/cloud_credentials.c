@@ -387,15 +387,15 @@ WAITS static int write_s3_env(struct cloud *cloud, struct slice access, struct s
     const struct cloud_plan *plan = cloud->plan;
     const char              *url = service_url(cloud, RANK_OBJECT, "");
     struct arena            *a = &cloud->arena;
+    const char              *region = shell_word(a, slice_str(plan->s3_region ? plan->s3_region : CLOUD_REGION));
 
     if (!url)
         return error_set(err, -ENOMEM, "no memory");
     const char *text = arena_printf(a,
                                     "# S3 access of the admin of this Ringstack cloud:  . s3.env\n"
                                     "export AWS_ACCESS_KEY_ID=%s\nexport AWS_SECRET_ACCESS_KEY=%s\n"
-                                    "export AWS_ENDPOINT_URL=%s\nexport AWS_DEFAULT_REGION=%s\n%s",
-                                    shell_word(a, access), shell_word(a, secret), url,
-                                    shell_word(a, slice_str(plan->s3_region ? plan->s3_region : CLOUD_REGION)),
+                                    "export AWS_ENDPOINT_URL=%s\nexport AWS_DEFAULT_REGION=%s\nexport AWS_REGION=%s\n%s",
+                                    shell_word(a, access), shell_word(a, secret), url, region, region,
                                     names_authority(cloud, url, RANK_OBJECT) ? shell_trust(cloud, "AWS_CA_BUNDLE") : "");
 
     return text ? cloud_write_file(cloud, "s3.env", text, err) : error_set(err, -ENOMEM, "no memory");

@@ -1,8 +1,10 @@
 /* cmd/node/cloud_dashboard.c - the dashboard of a process with the proxy role: web pages, and a way from there to the services. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "admin/api/operator.h"
+#include "cluster/cluster_ca.h"
 #include "cluster/members/certificates.h"
 #include "cmd/node/cloud_https.h"
 #include "proxy/web/web.h"
@@ -27,6 +29,20 @@ bool cloud_dashboard_has_path(struct slice path)
     return web_has_path(&web, path) || slice_is(path, CA_PATH);
 }
 
+/* Unlike a credential file, the answer is for the present. So an s3-host needs the CA unless there is ACME or a reverse proxy. */
+static bool needs_authority(const struct cloud *cloud, const char *host)
+{
+    char            acme[ENV_PATH_MAX];
+    struct ca_facts facts;
+
+    if (certificates_needs_ca(cloud, host))
+        return true;
+    snprintf(acme, sizeof acme, "%.900s/" ACME_FILE, cloud->plan->data);
+    if (cloud->plan->proxies.count || access(acme, F_OK) == 0)
+        return false;
+    return ca_file_facts(cloud->plan->tls_cert, host, &facts) && facts.covers;
+}
+
 /* With ?host=, only if a client of that host needs the CA. */
 WAITS static void send_authority(const struct cloud *cloud, struct http_request *rq)
 {
@@ -36,7 +52,7 @@ WAITS static void send_authority(const struct cloud *cloud, struct http_request 
     char           *pem = NULL;
 
     rq->service = "dashboard";
-    bool needed = cloud->certificates->public_ca && (!host || certificates_needs_ca(cloud, host));
+    bool needed = cloud->certificates->public_ca && (!host || needs_authority(cloud, host));
     if (!needed) {
         http_reply_begin(rq, host ? 204 : 404);
         http_reply_empty(rq);

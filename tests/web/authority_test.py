@@ -9,8 +9,8 @@ from objects_page import Container, share
 from tenant import create
 from testkit.cloud import TOP, Cloud, Report
 
-HOST = 'localhost'  # The browser uses 127.0.0.1, and BUCKET.localhost is not in the certificate.
-SDK = Path(TOP, 'build/s3-clients/node_modules')
+HOST = 'localhost'  # The browser uses 127.0.0.1.
+SDK = Path(TOP, 'build/javascript-sdk/node_modules')
 # For each client: its file, what runs the file, and an upload that is added to the dialog's text.
 CLIENTS = {
     'aws': ('aws.sh', 'bash -e', 'echo data | aws --endpoint-url "$AWS_ENDPOINT_URL" s3 cp - s3://papers/aws.sh'),
@@ -109,14 +109,10 @@ def share_links(site):
 
 
 report = Report()
-cloud = Cloud('--no-compute', '--drives', '1', '--listen', '0.0.0.0')
+cloud = Cloud('--no-compute', '--drives', '1', '--listen', '0.0.0.0', '--s3-host', HOST)
 cloud.process.args += ['--public-url', f'object=https://{HOST}:{cloud.base + 1}']
 with cloud, site_of(cloud) as site:
     site.browser.driver.execute_cdp_cmd('Security.setIgnoreCertificateErrors', {'ignore': True})
     site.browser.driver.get(f'https://127.0.0.1:{cloud.base + 11}/')
-    run_tests(report, site, [client_settings, files_bring_the_ca, refused_names, share_links])
-    if (SDK / '@aws-sdk/client-s3').exists():
-        run_tests(report, site, [javascript_settings])
-    else:
-        report.skip('javascript_settings', 'run tools/install-deps s3-clients')
+    run_tests(report, site, [client_settings, javascript_settings, files_bring_the_ca, refused_names, share_links])
 report.exit()

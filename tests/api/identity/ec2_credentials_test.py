@@ -159,7 +159,7 @@ def test_s3_env(cloud, admin):
         check(stat.S_IMODE(os.stat(path).st_mode) == 0o600, oct(os.stat(path).st_mode))
         before = stock.read_env(path)
         check(before['AWS_ENDPOINT_URL'] == 'http://127.0.0.1:%d' % (cloud.base + 1), before)
-        check(before['AWS_DEFAULT_REGION'] == 'RegionOne', before)
+        check(before['AWS_DEFAULT_REGION'] == before['AWS_REGION'] == 'RegionOne', before)
         listed = admin.json('ec2', 'credentials', 'list')
         check([(e['Access'], e['Secret']) for e in listed] ==
               [(before['AWS_ACCESS_KEY_ID'], before['AWS_SECRET_ACCESS_KEY'])], listed)
