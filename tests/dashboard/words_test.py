@@ -19,7 +19,6 @@ rclone ringstack s3cmd ssh swift ubuntu xz Ctrl Esc Shift admin member reader ro
 """.split())
 # A place for a value, a quoted command or setting, an option, and whatever has the marks of a URL, path or identifier.
 CODE = re.compile(r"\{\w+\}|'[ -&(-~]+'|--[\w-]+|[!-~]*(?:[/_=]|\w[.:]+\w|\.[a-z])[!-~]*", re.ASCII)
-UNCHECKED = 'admin.propertiesHint', 'manualMissing', 'noFlavors'   # They have code without quotes.
 failed = 0
 
 
@@ -54,5 +53,5 @@ test('no text is empty', {w for t in (en, ko) for w, text in t.items() if not te
 test('values have their places in both', {w for w in set(en) & set(ko) if places(en[w]) != places(ko[w])})
 english = lambda text: [w for w in re.findall(r'\b[A-Za-z][A-Za-z0-9]+(?:-[a-z]+)*', CODE.sub(' ', text), re.ASCII) if w not in TERMS]
 test('the search for English finds it', {text for text in ('webhook 전송', 'Deny를', 'HOST 이름', '{name} failed.') if not english(text)})
-test('Korean has no English but TERMS and quoted code', {'%s: %s' % (w, ' '.join(english(text))) for w, text in ko.items() if english(text) and w not in UNCHECKED})
+test('Korean has no English but TERMS and quoted code', {'%s: %s' % (w, ' '.join(english(text))) for w, text in ko.items() if english(text)})
 sys.exit(1 if failed else 0)

@@ -389,7 +389,7 @@ def credentials(site):
     browser.dismiss()
     browser.act(env['AWS_ACCESS_KEY_ID'], '@s3keys.show')
     browser.sees(env['AWS_SECRET_ACCESS_KEY'])
-    browser.click(None, 'dialog [data-action="@text.copy"]')
+    browser.click(None, 'dialog .facts > :nth-child(3) [data-action="@text.copy"]')
     check(browser.clipboard() == env['AWS_SECRET_ACCESS_KEY'])
     browser.press('@dialog.close')
 
@@ -408,7 +408,7 @@ def credentials(site):
     browser.audit('account')
     browser.act(name, '@credentials.delete')
     browser.confirm(name)
-    browser.act(env['AWS_ACCESS_KEY_ID'], '@s3keys.delete')
+    browser.act(env['AWS_ACCESS_KEY_ID'], '@accessKeys.delete')
     browser.confirm(env['AWS_ACCESS_KEY_ID'])
     check(not own.named('identity', path, name))
     check(not own.get('identity', f'/users/{own.user}/credentials/OS-EC2')['credentials'])

@@ -16,7 +16,9 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 AXE = os.path.join(HERE, '../../dashboard/node_modules/axe-core/axe.min.js')
 HEADLESS_SHELL = '/usr/lib/chromium/chromium-headless-shell'   # Chromium without its own window and services, which cost CPU.
 PICTURES = os.environ.get('WEB_PICTURES')
-BACKUP_TABS = 'all-backups', 'schedules', 'restores', 'backups', 'protection', 'targets'   # Beside the recovery points.
+# The pages that are tabs beside one of the navigation.
+TABS = {**dict.fromkeys(('all-backups', 'schedules', 'restores', 'backups', 'protection', 'targets'), 'recovery-points'),
+        **dict.fromkeys(('iam-users', 'iam-groups', 'iam', 'iam-test'), 'iam-keys')}
 WIDE, NARROW = (1280, 800), (390, 800)
 
 
@@ -98,8 +100,8 @@ class Browser:
 
     def open(self, page):
         """A page by its path, through the navigation."""
-        if page in BACKUP_TABS:
-            self.open('recovery-points')
+        if page in TABS:
+            self.open(TABS[page])
             self.click(None, '.tabs a[href="#/%s"]' % page)
             self.find('.tabs a[href="#/%s"][aria-current]' % page)
             return

@@ -6,7 +6,7 @@ import zipfile
 from selenium.webdriver.common.action_chains import ActionChains
 from selenium.webdriver.common.keys import Keys
 
-from browser import BACKUP_TABS, NARROW, WIDE
+from browser import TABS, NARROW, WIDE
 from harness import awkward, check, main
 from objects_page import Container
 
@@ -67,7 +67,7 @@ def every_page_in_korean(site):
         check(browser.js('return getComputedStyle(document.body).backgroundColor') == 'rgb(20, 23, 28)', 'not dark')
         check(ADMIN_PAGES < set(pages(browser)))
         browser.resize(NARROW)
-        for page in (*pages(browser), *BACKUP_TABS):
+        for page in (*pages(browser), *TABS):
             visit(browser, page)
             check(not browser.js('return test.overflowing().length || document.querySelector(".trouble")'), page)
             check('클러스터' in browser.find('.verdict summary').text, page)
@@ -266,7 +266,7 @@ def double_click(site):
     browser.open('account')
     browser.js('''window.realFetch = fetch
                   const held = new Promise(resolve => window.release = resolve)
-                  window.fetch = (url, o) => (o?.method === 'POST' ? held : Promise.resolve()).then(() => realFetch(url, o))''')
+                  window.fetch = async (url, o) => (await (o?.method === 'POST' && held), realFetch(url, o))''')
     button = browser.find('[data-action="@s3keys.create"]')
     ActionChains(browser.driver).double_click(button).pause(0.6).click(button).perform()
     browser.js('release(); window.fetch = realFetch')

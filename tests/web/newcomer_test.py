@@ -1,12 +1,8 @@
 #!/usr/bin/env tests/python
-"""The search, the manual, IAM policies, and the settings of a bucket that only S3 has."""
-import json
-import re
-from urllib.parse import unquote, urlencode
-
+"""The search, the manual, and the settings of a bucket that only S3 has."""
 from harness import awkward, check, main
 from objects_page import Container
-from tenant import create, do, follow, only_looks, remove
+from tenant import create, follow, remove
 
 
 def search(site):
@@ -87,43 +83,6 @@ def bucket_settings(site):
     check(box.s3('GET', '?cors')[0] == 404 and 'indexer' not in stored('notification'))
 
 
-def iam_policies(site):
-    browser = site.browser
-
-    def iam(action, **fields):
-        body = urlencode({'Action': action, 'Version': '2010-05-08', **fields}).encode()
-        form = {'Content-Type': 'application/x-www-form-urlencoded'}
-        return unquote(site.api.call('POST', 'object-store', '/', body, form).decode())
-    iam('CreateUser', UserName='ann')
-    browser.open('iam')
-    create(browser, '@iam.create', name='readers')
-    arn = re.search('<Arn>(.*?)<', iam('ListPolicies', Scope='Local'))[1]
-    text = json.dumps({'Version': '2012-10-17', 'Statement': [{'Effect': 'Deny', 'Action': 's3:*', 'Resource': '*'}]})
-    for _ in range(4):
-        iam('CreatePolicyVersion', PolicyArn=arn, PolicyDocument=text, SetAsDefault='true')
-    browser.act('readers', '@iam.edit')
-    browser.fill(policy=text.replace('Deny', 'Maybe'))
-    browser.refused('neither Allow nor Deny')
-    check('<VersionId>v1<' in iam('ListPolicyVersions', PolicyArn=arn))
-    do(browser, 'readers', '@iam.edit', policy=text.replace('s3:*', 's3:PutObject'))
-    check('s3:PutObject' in iam('GetPolicyVersion', PolicyArn=arn, VersionId='v6'))
-    do(browser, 'readers', '@iam.attach', holder='ann')
-    check(arn in iam('ListAttachedUserPolicies', UserName='ann'))
-    browser.audit('iam')
-    site.log_in('reader')
-    browser.open('iam')
-    browser.act('readers', '@iam.view')
-    browser.sees('Attached to: User: ann')
-    browser.sees('s3:PutObject')
-    browser.dismiss()
-    only_looks(browser, '@iam.view')
-    site.log_in('admin')
-    browser.open('iam')
-    do(browser, 'readers', '@iam.detach', holder='ann')
-    remove(browser, 'readers', '@iam.delete')
-    check('readers' not in iam('ListPolicies', Scope='Local'))
-
-
 if __name__ == '__main__':
-    main([search, manual, without_manual, bucket_settings, iam_policies],
+    main([search, manual, without_manual, bucket_settings],
          '--no-compute', '--webhook', 'indexer=http://127.0.0.1:9/')

@@ -1,4 +1,5 @@
 // account/credentials.tsx - a user's S3 keys and application credentials on the current project.
+import { type Key, keyActions, keyColumns, listKeys, titleOf } from '../access/keys'
 import { nameField, titled } from '../admin/identity'
 import { call, get } from '../api/client'
 import type { ApplicationCredential, Ec2Credential, NewApplicationCredential } from '../api/identity'
@@ -7,6 +8,7 @@ import { useLive } from '../base/live'
 import { saveText } from '../base/save'
 import { mayChange, session } from '../base/session'
 import { t } from '../base/words'
+import { KeySettings } from '../objects/key-settings'
 import { ask, tell } from '../ui/dialog'
 import { List } from '../ui/list'
 import { perform, Trouble } from '../ui/notices'
@@ -23,14 +25,8 @@ async function showKey(key: Ec2Credential) {
     const to = await connection()
     tell(
         t('account.s3Key'),
-        <div class="secrets">
-            <Facts
-                facts={[
-                    ['account.endpoint', <Copy text={to.s3Url} />],
-                    ['account.accessKey', <Copy text={key.access} />],
-                    ['account.secretKey', <Copy text={key.secret} />],
-                ]}
-            />
+        <>
+            <KeySettings access={key.access} secret={key.secret} />
             <p>
                 <Button
                     action="@s3keys.download"
@@ -39,48 +35,33 @@ async function showKey(key: Ec2Credential) {
                     onClick={() => saveText('s3.env', s3Environment(to, key))}
                 />
             </p>
-            <Authority service="s3" />
-        </div>,
+        </>,
     )
 }
 
-const keyActions: Action<Ec2Credential>[] = [
-    { id: '@s3keys.show', word: 'account.showSecret', go: key => perform(() => showKey(key)) },
-    {
-        id: '@s3keys.delete',
-        word: 'delete',
-        when: mayChange,
-        sure: true,
-        run: key => call('identity', 'DELETE', `${keysPath()}/${encodeURIComponent(key.access)}`),
-    },
-]
+async function fetchKey(method: string, path: string, body?: object) {
+    await showKey((await call<{ credential: Ec2Credential }>('identity', method, keysPath() + path, body)).credential)
+}
 
 export function S3Keys() {
-    const live = useLive('s3 keys', async signal =>
-        (await get<{ credentials: Ec2Credential[] }>('identity', keysPath(), signal)).credentials.filter(
-            key => key.tenant_id === projectId(),
-        ),
-    )
-    const create = () =>
-        perform(async () =>
-            showKey(
-                (await call<{ credential: Ec2Credential }>('identity', 'POST', keysPath(), { tenant_id: projectId() }))
-                    .credential,
-            ),
-        )
+    const live = useLive('s3 keys', signal => listKeys({}, signal))
+    const show: Action<Key> = {
+        id: '@s3keys.show',
+        word: 'account.showSecret',
+        go: key => perform(() => fetchKey('GET', '/' + encodeURIComponent(key.id))),
+    }
+    const create = () => perform(() => fetchKey('POST', '', { tenant_id: projectId() }))
     return (
         <>
             <Trouble error={live.error} />
             <List
                 word="account.s3Keys"
                 rows={live.data}
-                id={key => key.access}
-                title={key => key.access}
-                actions={keyActions}
+                id={key => key.id}
+                title={titleOf}
+                actions={[show, ...keyActions()]}
                 empty="account.noS3Keys"
-                columns={[
-                    { word: 'account.accessKey', value: key => key.access, show: key => <code>{key.access}</code> },
-                ]}
+                columns={keyColumns}
             >
                 {mayChange() && (
                     <Button action="@s3keys.create" word="account.createS3Key" icon="launch" onClick={create} />

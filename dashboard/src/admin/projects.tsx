@@ -3,48 +3,16 @@ import { link } from '../base/route'
 import { session } from '../base/session'
 import { t } from '../base/words'
 import { amount, listUsage, measures } from '../operator/usage'
-import { ask, type Question } from '../ui/dialog'
+import type { Question } from '../ui/dialog'
 import { Button, Head } from '../ui/parts'
 import { type Action, Table } from '../ui/table'
 import { Detail, Enabled, removeAndLeave } from './detail'
 import { grantNames, Grants } from './grants'
-import {
-    all,
-    asOptions,
-    create,
-    descriptionField,
-    domainField,
-    type Labelled,
-    labelOf,
-    nameField,
-    titled,
-    update,
-    useAll,
-} from './identity'
+import { descriptionField, type Labelled, labelOf, nameField, titled, update, useAll } from './identity'
 import { removalQuestion } from './project-removal'
+import { askTeam } from './team'
 
 const isOther = (project: Labelled<'project'>): boolean => project.id !== session.value!.project!.id
-
-function askCreate() {
-    ask({
-        title: t('admin.createProject'),
-        button: 'create',
-        fields: [
-            nameField(),
-            descriptionField(),
-            domainField,
-            {
-                name: 'parent',
-                word: 'admin.parent',
-                kind: 'select',
-                follows: 'domain_id',
-                options: async values =>
-                    asOptions((await all('project')).filter(project => project.domain_id === values.domain_id)),
-            },
-        ],
-        submit: ({ parent, ...values }) => create('project', { ...values, parent_id: parent || undefined }),
-    })
-}
 
 // The other services don't hear of a deletion. Usage can't be counted while drives are down, which must not bar it.
 async function leftovers(project: Labelled<'project'>) {
@@ -109,7 +77,7 @@ function AllProjects() {
     return (
         <>
             <Head title={t('admin.projects')}>
-                <Button action="@projects.create" word="admin.createProject" create onClick={askCreate} />
+                <Button action="@projects.create" word="admin.createProject" create onClick={askTeam} />
             </Head>
             <Table
                 name="projects"

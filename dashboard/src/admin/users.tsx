@@ -57,22 +57,21 @@ function askCreate() {
             projectField(),
             { ...roleField, when: values => !!values.project },
         ],
-        submit: async v => {
-            const user = await create('user', {
-                name: v.name,
-                password: checkedPassword(v),
-                domain_id: v.domain_id,
-                email: v.email || undefined,
-                default_project_id: v.project || undefined,
-            })
-            if (!v.project) return
-            // Without the user, the form can be sent again.
-            await grant(v.project, 'user', user.id, v.role).catch(error =>
-                remove('user', user.id).finally(() => {
-                    throw error
-                }),
-            )
-        },
+        submit: v =>
+            undoable(async step => {
+                const user = await step(
+                    () =>
+                        create('user', {
+                            name: v.name,
+                            password: checkedPassword(v),
+                            domain_id: v.domain_id,
+                            email: v.email || undefined,
+                            default_project_id: v.project || undefined,
+                        }),
+                    made => remove('user', made.id),
+                )
+                if (v.project) await grant(v.project, 'user', user.id, v.role)
+            }),
     })
 }
 

@@ -1,6 +1,9 @@
 // areas/storage.tsx - the pages for volumes and objects.
+import { IamGroups, IamUsers } from '../access/holders'
+import { AccessKeys } from '../access/keys'
+import { IamPolicies } from '../access/policies'
+import { AccessTest } from '../access/test'
 import type { Area, Page } from '../base/page'
-import { IamPolicies } from '../objects/iam-policies'
 import { Protection } from '../operator/protection'
 import { Targets } from '../operator/targets'
 import { AllBackups } from '../pages/all-backups'
@@ -10,6 +13,14 @@ import { RecoveryPoints, Restores } from '../pages/recovery'
 import { RecycleBin } from '../pages/recycle-bin'
 import { Schedules } from '../pages/schedules'
 import { Snapshots, Volumes } from '../pages/volumes'
+
+const access: Pick<Page, 'path' | 'word' | 'show'>[] = [
+    { path: 'iam-keys', word: 'account.s3Keys', show: AccessKeys },
+    { path: 'iam-users', word: 'access.users', show: IamUsers },
+    { path: 'iam-groups', word: 'access.groups', show: IamGroups },
+    { path: 'iam', word: 'iamPolicies', show: IamPolicies },
+    { path: 'iam-test', word: 'access.test', show: AccessTest },
+]
 
 const backups: Page[] = [
     {
@@ -54,7 +65,7 @@ export const storage: Area = {
             allProjects: 'buckets',
             show: Objects,
         },
-        { path: 'iam', word: 'iamPolicies', icon: 'shield', needs: 'object-store', show: IamPolicies },
+        ...access.map((page): Page => ({ ...page, icon: 'key', needs: 'object-store', tabOf: 'access.area' })),
         {
             path: 'volumes',
             word: 'volumes',

@@ -1,4 +1,6 @@
 // base/words.ts - every text that a person reads, in the languages of words/. tests/dashboard/words_test.py finds what is missing.
+import accessEn from '../words/access.en.json'
+import accessKo from '../words/access.ko.json'
 import activityEn from '../words/activity.en.json'
 import activityKo from '../words/activity.ko.json'
 import adminEn from '../words/admin.en.json'
@@ -21,8 +23,8 @@ import commonEn from '../words/en.json'
 import commonKo from '../words/ko.json'
 import { remember, remembered, Store } from './store'
 
-const en = { ...commonEn, ...activityEn, ...adminEn, ...frameEn, ...networksEn, ...objectsEn, ...operatorEn, ...recoveryEn, ...serversEn, ...targetsEn }
-const ko = { ...commonKo, ...activityKo, ...adminKo, ...frameKo, ...networksKo, ...objectsKo, ...operatorKo, ...recoveryKo, ...serversKo, ...targetsKo }
+const en = { ...commonEn, ...accessEn, ...activityEn, ...adminEn, ...frameEn, ...networksEn, ...objectsEn, ...operatorEn, ...recoveryEn, ...serversEn, ...targetsEn }
+const ko = { ...commonKo, ...accessKo, ...activityKo, ...adminKo, ...frameKo, ...networksKo, ...objectsKo, ...operatorKo, ...recoveryKo, ...serversKo, ...targetsKo }
 
 export type Word = keyof typeof en
 export type Language = 'en' | 'ko'

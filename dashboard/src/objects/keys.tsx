@@ -1,4 +1,6 @@
 // S3 keys that reach one bucket. Each is an IAM user whose path names the bucket, with a built-in policy.
+import { type Key, lastUse, listKeys, stateOf } from '../access/keys'
+import { removeHolder } from '../access/records'
 import { when } from '../base/format'
 import { useLive } from '../base/live'
 import { undoable } from '../base/steps'
@@ -17,56 +19,28 @@ interface BucketKey {
     user: string
     writes: boolean
     created: string
-    keys: Element[]
+    keys: Key[]
 }
 
 const pathOf = (bucket: string): string => `/bucket-keys/${encodeURIComponent(bucket)}/`
 
-async function listKeys(bucket: string, signal: AbortSignal): Promise<BucketKey[]> {
+async function listBucketKeys(bucket: string, signal: AbortSignal): Promise<BucketKey[]> {
     const users = await iamList('ListUsers', { PathPrefix: pathOf(bucket) }, 'member', signal)
     return Promise.all(
         users.map(async user => ({
             user: textOf(user, 'UserName'),
             writes: textOf(user, 'Path') === pathOf(bucket) + 'write/',
             created: textOf(user, 'CreateDate'),
-            keys: await iamList('ListAccessKeys', { UserName: textOf(user, 'UserName') }, 'member', signal),
+            keys: await listKeys({ UserName: textOf(user, 'UserName') }, signal),
         })),
     )
-}
-
-function makerOf(key: Element): string {
-    const name = textOf(key, 'MakerName')
-    return textOf(key, 'HandedOver') === 'true' ? t('bucketKeyHandedOver', { name }) : name
-}
-
-function stateOf(key: Element): string {
-    const cause = textOf(key, 'SuspendedBy')
-    if (cause) return t(cause === 'maker' ? 'bucketKeyLostMaker' : 'bucketKeyLostBucket')
-    return t(textOf(key, 'Status') === 'Active' ? 'bucketKeyActive' : 'bucketKeyInactive')
-}
-
-// IAM deletes only a user who has nothing. All of that is read first, and the keys go first: a stop opens nothing.
-async function removeKey(UserName: string): Promise<void> {
-    const read = async (action: string, tag: string) =>
-        (await iamList(action, { UserName }, tag)).map(e => e.textContent ?? '')
-    const [keys, attached, inline, groups] = await Promise.all([
-        read('ListAccessKeys', 'AccessKeyId'),
-        read('ListAttachedUserPolicies', 'PolicyArn'),
-        read('ListUserPolicies', 'member'),
-        read('ListGroupsForUser', 'GroupName'),
-    ])
-    for (const AccessKeyId of keys) await iam('DeleteAccessKey', { UserName, AccessKeyId })
-    for (const PolicyArn of attached) await iam('DetachUserPolicy', { UserName, PolicyArn })
-    for (const PolicyName of inline) await iam('DeleteUserPolicy', { UserName, PolicyName })
-    for (const GroupName of groups) await iam('RemoveUserFromGroup', { UserName, GroupName })
-    await iam('DeleteUser', { UserName })
 }
 
 // A failed attempt takes its user back. If that fails too, as in a network cut, the next attempt does it.
 function keyForm(bucket: string): Form {
     let unfinished: string | undefined
     const takeBack = async () => {
-        if (unfinished) await removeKey(unfinished).catch(allow(404))
+        if (unfinished) await removeHolder('User', unfinished).catch(allow(404))
         unfinished = undefined
     }
     return {
@@ -102,12 +76,18 @@ function showKey(bucket: string, key: Element) {
     )
 }
 
+const usedAt = ({ keys }: BucketKey): string =>
+    keys
+        .map(key => key.used)
+        .sort()
+        .at(-1) ?? ''
+
 const actions: Action<BucketKey>[] = [
-    { id: '@bucketKeys.delete', word: 'delete', sure: true, run: key => removeKey(key.user) },
+    { id: '@bucketKeys.delete', word: 'delete', sure: true, run: key => removeHolder('User', key.user) },
 ]
 
 export function BucketKeys({ container }: { container: string }) {
-    const { data, error } = useLive('bucket keys ' + container, signal => listKeys(container, signal))
+    const { data, error } = useLive('bucket keys ' + container, signal => listBucketKeys(container, signal))
     return (
         <>
             <Trouble error={error} />
@@ -120,8 +100,9 @@ export function BucketKeys({ container }: { container: string }) {
                 columns={[
                     { word: 'name', value: key => key.user },
                     { word: 'bucketKeyAccess', value: key => t(key.writes ? 'bucketKeyWrites' : 'bucketKeyReads') },
-                    { word: 'bucketKeyMaker', value: ({ keys }) => keys.map(makerOf).join(', ') },
+                    { word: 'bucketKeyMaker', value: ({ keys }) => keys.map(key => key.maker).join(', ') },
                     { word: 'state', value: ({ keys }) => keys.map(stateOf).join(', ') },
+                    { word: 'access.lastUse', value: usedAt, show: key => lastUse(usedAt(key)), minor: true },
                     { word: 'created', value: key => when(key.created), minor: true },
                 ]}
             >

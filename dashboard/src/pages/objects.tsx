@@ -19,6 +19,7 @@ import { Uploads } from '../objects/uploads'
 import { Trouble } from '../ui/notices'
 import { Head, Tabs } from '../ui/parts'
 import { type Action, Table } from '../ui/table'
+import { holdsVolumeBackups } from './recovery'
 import { asking, changing, Create, type Form } from './resource'
 
 const PAGE = 200
@@ -65,7 +66,7 @@ function Containers() {
         <Uploads />
         <ObjectJobs />
         <Table name="containers" live={live} id={c => c.name} title={c => c.name} href={c => link('objects', c.name)} actions={changing(containerActions)} empty="noContainers" columns={[
-            { word: 'name', value: c => c.name, wide: true },
+            { word: 'name', value: c => holdsVolumeBackups('bucket', c.name) ? `${c.name} (${t('saved.volumeBucket')})` : c.name, wide: true },
             { word: 'objects', value: c => number(c.count), right: true },
             { word: 'size', value: c => bytes(c.bytes), right: true },
             { word: 'changed', value: c => ago(c.last_modified), minor: true },

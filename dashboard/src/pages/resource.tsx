@@ -8,6 +8,7 @@ import { short } from '../base/format'
 import type { ActionId } from '../base/page'
 import { link } from '../base/route'
 import { mayChange, session } from '../base/session'
+import { undoable } from '../base/steps'
 import { t, type Word } from '../base/words'
 import { ask, type Question } from '../ui/dialog'
 import type { Field, Option } from '../ui/form'
@@ -80,19 +81,15 @@ export class Collection<T extends Shareable = Resource> {
 export type Make = <T extends Resource>(collection: Collection<T>, body: object) => Promise<T>
 
 // Creates several resources, and deletes them again if a later step fails.
-export async function allOrNothing<T>(work: (make: Make) => Promise<T>): Promise<T> {
-    const made: [Collection, string][] = []
-    try {
-        return await work(async (collection, body) => {
-            const thing = await collection.create(body)
-            made.unshift([collection, thing.id])
-            return thing
-        })
-    } catch (error) {
-        for (const [collection, id] of made) await collection.remove(id).catch(() => {})
-        throw error
-    }
-}
+export const allOrNothing = <T,>(work: (make: Make) => Promise<T>): Promise<T> =>
+    undoable(step =>
+        work((collection, body) =>
+            step(
+                () => collection.create(body),
+                made => collection.remove(made.id),
+            ),
+        ),
+    )
 
 export type Form = Omit<Question, 'title' | 'button'> & { button?: Word }
 

@@ -125,11 +125,9 @@ const newConnection = (): Form => ({
             const service =
                 (await services.own()).find(s => s.router_id === v.router && !s.subnet_id) ??
                 (await make(services, { name: (await routers.get(v.router)).name, router_id: v.router }))
-            // The ticks of a router that was chosen before are still among the values.
-            const subnets = (await subnetsBehind(v.router)).map(s => s.value).filter(id => v.subnets.includes(id))
             await make(connections, {
                 ...peerBody(v),
-                ...(await makeEndpoints(make, { ...v, subnets })),
+                ...(await makeEndpoints(make, v)),
                 vpnservice_id: service.id,
                 ikepolicy_id: (await make(ikePolicies, { ...policy, ike_version: v.ike })).id,
                 ipsecpolicy_id: (await make(espPolicies, policy)).id,

@@ -113,6 +113,9 @@ function Form({ question, close }: { question: Question, close: () => void }) {
         if (ready && !fields.length && typed === undefined) submitter.current?.focus()
     }, [ready])
 
+    // In a long form, the error may lie below what is in view.
+    useLayoutEffect(() => { if (error) submitter.current?.scrollIntoView({ block: 'nearest' }) }, [error])
+
     const run = async (event: Event) => {
         event.preventDefault()
         if (!ready) return

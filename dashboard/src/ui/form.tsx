@@ -36,7 +36,7 @@ export function Fields({ fields, values, change }: { fields: Field[], values: Va
     return <div class="fields">{fields.filter(f => !f.when || f.when(values)).map(f =>
         <Fragment key={f.name}>
             {f.heading && <h3>{t(f.heading)}</h3>}
-            <Entry field={f} values={values} set={value => change(latest.current = { ...latest.current, [f.name]: value })} />
+            <Entry field={f} values={values} set={value => value === latest.current[f.name] || change(latest.current = { ...latest.current, [f.name]: value })} />
         </Fragment>)}</div>
 }
 
@@ -103,6 +103,11 @@ function Select({ common, field, values, set }: Control & { common: object }) {
 function Checks({ field, values, set }: Control) {
     const { options, error } = useOptions(field, values)
     const chosen: string[] = values[field.name]
+    // A tick that is no longer shown must not be sent.
+    useLayoutEffect(() => {
+        const shown = chosen.filter(value => options?.some(o => o.value === value))
+        if (options && !error && field.follows && shown.length < chosen.length) set(shown)
+    }, [options])
     return <div class="checks" data-checks={field.name} aria-busy={!options}>
         {options?.map(o => <label key={o.value}>
             <input type="checkbox" checked={chosen.includes(o.value)} required={field.required && !chosen.length}

@@ -37,7 +37,7 @@ export function Icon({ name }: { name: IconName }) {
 }
 
 const good = /^(active|available|in-use|up|enabled|ok|accepted|success|finished|completed|online)$/i, bad = /(error|down|killed|failed|disabled|incomplete|^late$)/i
-const still = /^(shutoff|paused|suspended|queued|deactivated|shelved|shelved_offloaded|stopped|deleted|soft_deleted|rescue|offline|no_monitor|inactive|draining)$/i
+const still = /^(shutoff|paused|suspended|queued|deactivated|shelved|shelved_offloaded|stopped|deleted|soft_deleted|rescue|offline|no_monitor|inactive|draining|restorable|evicted)$/i
 
 // The state that a service names, and a task on top of it.
 export function State({ state, task }: { state: string | null | undefined, task?: string | null }) {

@@ -15,6 +15,7 @@ import { Back, Icon, type IconName } from './parts'
 import { useTicks } from './ticks'
 
 const ROW_PX = 36, SPARE_ROWS = 12   // The height of .rows tr in style.css.
+const WHOLE_ROWS_MAX = 300           // A list up to this length is drawn whole, since its rows may wrap on a narrow screen.
 const AT_ONCE = 6                    // Requests of an action on many rows.
 
 export interface Column<T> {
@@ -115,8 +116,9 @@ export function Table<T>({ name, live, id, title, columns, actions = [], href, e
         event.preventDefault()
     }
 
-    const first = Math.max(0, Math.floor(view.top / ROW_PX) - SPARE_ROWS)
-    const after = Math.min(rows.length, Math.ceil((view.top + view.height) / ROW_PX) + SPARE_ROWS)
+    const whole = rows.length <= WHOLE_ROWS_MAX
+    const first = whole ? 0 : Math.max(0, Math.floor(view.top / ROW_PX) - SPARE_ROWS)
+    const after = whole ? rows.length : Math.min(rows.length, Math.ceil((view.top + view.height) / ROW_PX) + SPARE_ROWS)
     const many = actions.filter(a => a.run || a.together)
     return <section class="table">
         <div class="bar">

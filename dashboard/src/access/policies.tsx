@@ -3,14 +3,16 @@ import { ApiError } from '../base/api'
 import { ago } from '../base/format'
 import { useLive } from '../base/live'
 import { t, type Word } from '../base/words'
+import { first, iam, iamList } from '../objects/iam'
+import { textOf } from '../objects/s3'
 import { asking, changing, Create, type Form, kindOf, pick } from '../pages/resource'
 import { ask, tell } from '../ui/dialog'
-import type { Field, Option } from '../ui/form'
+import type { Option, Values } from '../ui/form'
 import { perform } from '../ui/notices'
 import { Head } from '../ui/parts'
 import { type Action, Table } from '../ui/table'
-import { first, iam, iamList } from './iam'
-import { textOf } from './s3'
+import { checkDocument, documentField, editor, PolicyText, USUAL_CASES, usualPolicy } from './document'
+import { bucketOptions, documentOf, iamNameField } from './records'
 
 // The code of this refusal is also that of a document that is too long.
 const NO_ROOM_FOR_VERSION = 'you must delete an existing version'
@@ -19,16 +21,6 @@ const HOLDERS: [string, Word][] = [
     ['Group', 'iamGroup'],
     ['Role', 'iamRole'],
 ]
-const EXAMPLE = {
-    Version: '2012-10-17',
-    Statement: [
-        {
-            Effect: 'Allow',
-            Action: ['s3:ListBucket', 's3:GetObject'],
-            Resource: ['arn:aws:s3:::BUCKET', 'arn:aws:s3:::BUCKET/*'],
-        },
-    ],
-}
 
 type Policy = { id: string; name: string; version: string; holders: number; changed: string }
 
@@ -40,11 +32,6 @@ async function listPolicies(signal: AbortSignal): Promise<Policy[]> {
         holders: Number(textOf(e, 'AttachmentCount')),
         changed: textOf(e, 'UpdateDate'),
     }))
-}
-
-async function documentOf(policy: Policy): Promise<string> {
-    const VersionId = first(await iam('GetPolicy', { PolicyArn: policy.id }), 'DefaultVersionId')
-    return decodeURIComponent(first(await iam('GetPolicyVersion', { PolicyArn: policy.id, VersionId }), 'Document'))
 }
 
 // The oldest first.
@@ -95,22 +82,47 @@ const holderForm = (verb: 'Attach' | 'Detach', policy: Policy): Form => ({
     },
 })
 
-const editor = () => <div class="roomy policy-editor" />
-const documentField = (initial: string): Field => ({
-    name: 'policy',
-    word: 'iamDocument',
-    kind: 'area',
-    required: true,
-    initial,
-})
+const isUsual = (values: Values): boolean => values.usual !== 'json'
+const documentFrom = (v: Values): string =>
+    isUsual(v)
+        ? usualPolicy(v.usual, v.allBuckets ? undefined : v.buckets, v.allBuckets ? '' : v.folder.trim())
+        : v.policy
 
 const newPolicy = (): Form => ({
-    body: editor,
+    body: values => (isUsual(values) ? <PolicyText text={documentFrom(values)} /> : editor()),
     fields: [
-        { name: 'name', word: 'name', required: true, pattern: '[\\w+=,.@\\-]{1,128}' },
-        documentField(JSON.stringify(EXAMPLE, null, 2)),
+        iamNameField(128),
+        pick(
+            'usual',
+            'access.allows',
+            [
+                ...Object.entries(USUAL_CASES).map(([value, { word }]) => ({ value, text: t(word) })),
+                { value: 'json', text: t('access.json') },
+            ],
+            'read',
+        ),
+        { name: 'allBuckets', word: 'access.allBuckets', kind: 'check', when: isUsual },
+        {
+            name: 'buckets',
+            word: 'buckets',
+            kind: 'checks',
+            required: true,
+            options: bucketOptions,
+            when: values => isUsual(values) && !values.allBuckets,
+        },
+        {
+            name: 'folder',
+            word: 'access.folder',
+            hint: 'access.folderHint',
+            when: values => isUsual(values) && !values.allBuckets,
+        },
+        { ...documentField(usualPolicy('read', ['BUCKET'], '')), when: values => !isUsual(values) },
     ],
-    submit: v => iam('CreatePolicy', { PolicyName: v.name, PolicyDocument: v.policy }),
+    preview: async values => (isUsual(values) ? null : checkDocument(values.policy)),
+    submit: async v => {
+        if (isUsual(v) && !v.allBuckets && !v.buckets.length) throw new Error(t('access.noBucket'))
+        await iam('CreatePolicy', { PolicyName: v.name, PolicyDocument: documentFrom(v) })
+    },
 })
 
 async function edit(policy: Policy): Promise<void> {
@@ -119,19 +131,18 @@ async function edit(policy: Policy): Promise<void> {
         text: t('iamEditText'),
         button: 'save',
         body: editor,
-        fields: [documentField(await documentOf(policy))],
+        fields: [documentField(await documentOf(policy.id))],
+        preview: v => checkDocument(v.policy),
         submit: v => saveDocument(policy.id, v.policy),
     })
 }
 
 async function view(policy: Policy): Promise<void> {
-    const [text, holders] = await Promise.all([documentOf(policy), holderOptions(policy)])
+    const [text, holders] = await Promise.all([documentOf(policy.id), holderOptions(policy)])
     tell(
         policy.name,
-        <div class="setting roomy">
-            <pre tabIndex={0} role="group" aria-label={t('iamDocument')}>
-                {text}
-            </pre>
+        <div class="roomy">
+            <PolicyText text={text} />
             <p>{kindOf('attachedTo', holders.map(holder => holder.text).join(', ') || t('none'))}</p>
         </div>,
     )
