@@ -2,6 +2,7 @@
 #include "identity/resource.h"
 
 #include "base/text.h"
+#include "base/typed.h"
 
 #include <stdlib.h>
 
@@ -239,6 +240,16 @@ static bool valid_text(const struct field *f, struct slice text)
            (text.size == 0 || memchr(text.data, '\0', text.size) == NULL);
 }
 
+/* As in Keystone. Nobody sees the blanks around a name, or types them at a login. */
+static struct slice trim_name(struct arena *arena, struct slice name)
+{
+    char *copy = api_valid_name(slice_trim(name)) ? arena_str(arena, slice_trim(name)) : NULL;
+
+    if (copy && typed_has_pasted_end(copy))
+        typed_blanks(copy);
+    return slice_trim(copy ? slice_str(copy) : name);
+}
+
 /* One member of the body into the record. False: it is not what the field may be. */
 static bool read_field(struct change *c, const struct field *f)
 {
@@ -257,9 +268,8 @@ static bool read_field(struct change *c, const struct field *f)
     if (json_is_null(member) && c->old == NULL && !(f->flags & FIELD_REQUIRED))
         return true;
     struct slice text = json_text(c->body, f->name, &bad);
-    /* As in Keystone. Nobody sees the blanks around a name, or types them at a login. A stored name may stay as it is. */
     if (strcmp(f->name, "name") == 0 && !(c->old && slice_equal(text, slice_str(record_text(c->old, f->name)))))
-        text = slice_trim(text);
+        text = trim_name(&c->rq->arena, text);
     if (bad || !valid_text(f, text))
         return false;
     if (c->old && (f->flags & FIELD_FIXED))

@@ -7,6 +7,7 @@
 #include "base/attention.h"
 #include "base/log.h"
 #include "identity/api/totp_api.h"
+#include "identity/key_use.h"
 #include "identity/maker.h"
 #include "identity/resource.h"
 
@@ -170,6 +171,9 @@ static void write_credential(struct change *c, struct txn *w)
     txn_require(w, CONTROL_IF_EXISTS, 0, "user/%s", credential->user_id);
     if (credential->project_id[0])
         txn_require(w, CONTROL_IF_EXISTS, 0, "project/%s", credential->project_id);
+    if (old[0] && (strcmp(old, credential->access_hash) != 0 || strcmp(OLD(c, Rs__IdentityCredential)->user_id, credential->user_id) != 0 ||
+                   strcmp(OLD(c, Rs__IdentityCredential)->project_id, credential->project_id) != 0))
+        key_use_drop(w, OLD(c, Rs__IdentityCredential));
     if (strcmp(old, credential->access_hash) == 0)
         return;
     if (old[0])

@@ -173,6 +173,8 @@ int iam_delete_key(struct aws_call *c)
 
 /* --- Lists. --- */
 
+enum { USERS_PAGE_MAX = 250 }; /* Their keys fit in a request's arena. */
+
 struct listed_key {
     struct key_owner owner;
     struct iam_key key;
@@ -199,27 +201,29 @@ static int add_keys(struct aws_call *c, struct key_list *list, struct key_owner 
     return rc;
 }
 
-/* The page counts users. */
+/* The page counts users. A policy can keep its principal from the keys of single users, so only the root may ask. */
 static int add_keys_of_all(struct aws_call *c, struct key_list *list)
 {
     const Rs__IamEntity **users;
-    size_t count = 0;
-    int rc = iam_sorted(c, IAM_USER, &users, &count);
-    size_t room = 0;
+    size_t count = 0, room = 0;
+    int rc = by_policies(c->who) ? iam_denied(c, "*") : iam_sorted(c, IAM_USER, &users, &count);
 
-    for (size_t i = 0; i < count; i++)
-        room += iam_key_count(c->aws->identity, users[i]->id);
+    if (rc)
+        return rc;
+    list->page.max = list->page.max < USERS_PAGE_MAX ? list->page.max : USERS_PAGE_MAX;
+    struct iam_page trial = list->page;
+    for (size_t i = 0; i < count && !trial.more; i++)
+        room += iam_page_takes(&trial, users[i]->name) ? iam_key_count(c->aws->identity, users[i]->id) : 0;
     list->keys = arena_array(c->arena, struct listed_key, room + 1);
     if (!list->keys)
         return -ENOMEM;
     for (size_t i = 0; rc == 0 && i < count && !list->page.more; i++) {
+        if (!iam_page_takes(&list->page, users[i]->name))
+            continue;
         struct key_owner owner = {arena_str(c->arena, slice_str(users[i]->id)),
                                   arena_str(c->arena, slice_str(users[i]->name))};
-
-        if (!owner.name)
-            return -ENOMEM;
-        if (iam_page_takes(&list->page, owner.name))
-            rc = add_keys(c, list, owner, false);
+        list->page.last = owner.name; /* The record's text is borrowed only until the next wait. */
+        rc = owner.name ? add_keys(c, list, owner, false) : -ENOMEM;
     }
     return rc;
 }

@@ -351,12 +351,13 @@ WAITS static int create(struct s3_call *c, struct creation *n)
 WAITS static int refuse_creation(struct s3_call *c)
 {
     struct s3_need    list = { .action = S3_DO_LIST_BUCKET, .bucket = c->bucket };
+    struct s3_need    locate = { .action = S3_DO_GET_BUCKET_LOCATION, .bucket = c->bucket };
     struct container *container;
 
     if (!by_policies(c->who) || !s3_bucket_name_valid(c->bucket) ||
         container_open(c->os, s3_account_of(c), c->bucket, false, s3_deadline(c), &container, NULL))
         return s3_error(c, S3_ACCESS_DENIED);
-    bool visible = s3_may(c, container, &list, NULL);
+    bool visible = s3_may(c, container, &list, NULL) || s3_may(c, container, &locate, NULL);
     container_unref(container);
     return s3_error(c, visible ? S3_BUCKET_ALREADY_OWNED_BY_YOU : S3_ACCESS_DENIED);
 }

@@ -30,6 +30,7 @@ struct explanation {
     bool own_allow, boundary_allow;
     struct arena arena;
     struct policy_request *request;
+    uint32_t steps; /* Left for all statements. */
     json_t *statements, *conditions;
 };
 
@@ -184,6 +185,8 @@ static void search_document(struct explanation *e, struct source source, struct 
         alone.statements += i;
         alone.statement_count = 1;
         enum policy_verdict verdict = s3_policy_judge(&alone, e->request, &e->arena);
+        if (e->steps == 0) /* The verdict is then no longer the statement's. */
+            return;
         e->boundary_allow |= verdict == POLICY_ALLOW && limits;
         e->own_allow |= verdict == POLICY_ALLOW && !limits && !of_bucket;
         if (e->allowed ? verdict == POLICY_ALLOW && !limits : verdict == POLICY_DENY)
@@ -245,6 +248,8 @@ static json_t *explain(struct explanation *e)
     e->request = guard_request(&question, true, &e->arena);
     if (!e->request)
         return NULL;
+    e->steps = S3_POLICY_STEPS_MAX;
+    e->request->steps = &e->steps;
     if (user)
         search_entity(e, user);
     if (guard_has_policy(e->container))
@@ -278,7 +283,8 @@ int s3_explain_access(struct s3_call *c)
     if (!e)
         return -ENOMEM;
     /* Such a user can read all of the project's IAM policies anyway. */
-    if (!c->who || by_policies(c->who) || !identity_may(c->s3->identity, c->who, "iam:read"))
+    if (!c->who || by_policies(c->who) || c->who->session || c->who->delegated || c->who->limited ||
+        !identity_may(c->s3->identity, c->who, "iam:read"))
         return s3_error(c, S3_ACCESS_DENIED);
     int rc = read_need(c, &e->need);
     if (rc == 0)

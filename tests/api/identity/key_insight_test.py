@@ -12,7 +12,7 @@ from botocore.exceptions import ClientError
 from testkit.aws import S3_FULL, S3_READ, Account, policy, post, service
 from testkit.cloud import PASSWORD, Client, Cloud, Report, check, counter, until
 from testkit.control_records import control_records
-from testkit.keystone import Session, demo_password
+from testkit.keystone import Session, demo_password, keystone
 from testkit.s3_client import client, clients, fails, new_bucket
 
 report = Report()
@@ -41,7 +41,7 @@ def new_key(account, user, *arns, **fields):
 def explain(key, action, bucket, name='', status=200, token=None):
     query = urlencode({'key': key, 'action': action, 'bucket': bucket, 'object': name}, quote_via=quote)
     got, _, body = Client(cloud.base).raw('GET', '/?explain-access&' + query, None,
-                                          {'X-Auth-Token': demo_token if token is None else token})
+                                          {'X-Auth-Token': demo_session.token if token is None else token})
     check(got == status, body)
     return json.loads(body) if status == 200 else body.decode()
 
@@ -64,6 +64,8 @@ def names(a, b):
     check('Name' not in ask(a, 'ListAccessKeys', UserName='named')[0])
     new_key(a, 'second')
     check([key['UserName'] for key in ask(a, 'ListAccessKeys', AllUsers='true', MaxItems='1')] == ['named'])
+    reader = dict(zip(('access', 'secret'), new_key(a, 'third', 'arn:aws:iam::aws:policy/IAMReadOnlyAccess')))
+    check(post(cloud, reader, 'iam', FORM, b'Action=ListAccessKeys&Version=2010-05-08&AllUsers=true')[0] == 403)
     fails('AccessDenied', service(cloud, 'iam', access, secret).get_access_key_last_used, AccessKeyId=access)
 
 
@@ -144,6 +146,12 @@ def deciding_statements(a, b):
     check('no active key' in explain(key, 'GetObject', bucket, 'x', 400, Session(cloud, 'admin', PASSWORD).token))
     check('another project' in explain(key, 'GetObject', new_bucket(b.s3), 'x', 403))
     explain(key, 'GetObject', bucket, 'x', 403, token='')
+    path = f'/users/{demo_session.user}/application_credentials'
+    made = keystone(cloud, 'POST', path, {'application_credential': {'name': 'ci'}}, demo_session.token)[0]
+    login = {'methods': ['application_credential'],
+             'application_credential': {part: made['application_credential'][part] for part in ('id', 'secret')}}
+    restricted = keystone(cloud, 'POST', '/auth/tokens', {'auth': {'identity': login}})[1]
+    explain(key, 'GetObject', bucket, 'x', 403, restricted)
     explain(key, 'GetObject', 'no-such-bucket', 'x', 404)
     check('no action' in explain(key, 'GetObjekt', bucket, 'x', 400))
     check('needs an object' in explain(key, 'GetObject', bucket, '', 400))
@@ -193,7 +201,7 @@ if __name__ == '__main__':
     with Cloud('--no-compute') as cloud:
         admin, demo, _ = clients(cloud)
         accounts = Account(cloud, demo), Account(cloud, admin)
-        demo_token = Session(cloud, 'demo', demo_password(cloud)).token
+        demo_session = Session(cloud, 'demo', demo_password(cloud))
         for test in names, findings, deciding_statements, agrees_with_requests, uses:
             with report.test('key_insight.' + test.__name__):
                 test(*accounts)

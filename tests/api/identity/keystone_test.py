@@ -114,7 +114,7 @@ def test_catalog(admin):
 def test_limits(admin, demo):
     with report.test('unified limits: of all projects, and one that has its own; images heed them'):
         def create(want=0):
-            demo.run('image', 'create', '--disk-format', 'raw', '--container-format', 'bare', 'limited', want=want)
+            demo.run('image', 'create', '--disk-format', 'raw', '--container-format', 'bare', '--file', __file__, 'limited', want=want)
         all_ = admin.json('registered', 'limit', 'create', '--service', 'glance', '--default-limit', '1', 'image_count_total')['id']
         create()
         create(want=1)
