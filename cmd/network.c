@@ -4,6 +4,7 @@
 #include "base/cli.h"
 #include "base/json.h"
 #include "cmd/api_client.h"
+#include "cmd/client.h"
 #include "cmd/commands.h"
 
 enum { EXIT_BLOCKED = 3 };
@@ -30,13 +31,15 @@ static void print_trace(const json_t *trace)
     for (size_t i = 0; i < json_array_size(steps); i++) {
         const json_t *step = json_array_get(steps, i);
         json_t *ids = json_object_get(step, "resources");
-        printf("%-8s%-16s%s\n", text_of(json_object_get(step, "verdict")),
-               text_of(json_object_get(step, "stage")), text_of(json_object_get(step, "reason")));
+        printf("%-8s%-16s", json_text_of(step, "verdict"), json_text_of(step, "stage"));
+        print_plain(stdout, json_text_of(step, "reason"));
+        putchar('\n');
         for (void *at = json_object_iter(ids); at; at = json_object_iter_next(ids, at)) {
             const char *kind = json_object_iter_key(at);
             const char *name = text_of(json_object_get(json_object_get(step, "names"), kind));
-            printf("%26s%s %s%s%s\n", "", kind, text_of(json_object_iter_value(at)), name[0] ? " " : "",
-                   name);
+            printf("%26s%s %s%s", "", kind, text_of(json_object_iter_value(at)), name[0] ? " " : "");
+            print_plain(stdout, name);
+            putchar('\n');
         }
     }
     printf("%s -> %s: %s\n", text_of(json_object_get(trace, "source_ip")),

@@ -415,8 +415,13 @@ static void leave_cloud(struct trace *t, struct hop hop)
                             trace_visible(t, NETWORK, outside ? hop.network_id : port->network_id));
     struct ip gateway;
 
-    if (outside)
+    if (!port)
         trace_step(t, "delivery", TRACE_PASS, ids, "It leaves the cloud toward %s.", spell(t, hop.address));
+    else if (outside)
+        trace_step(t, "route", TRACE_UNKNOWN, ids,
+                   "It leaves the cloud toward %s, and comes back only if the outside routes %s to the "
+                   "destination's network.",
+                   spell(t, hop.address), spell(t, t->packet.destination));
     else if (trace_open_gateway(t, port, &gateway))
         trace_step(t, "route", TRACE_UNKNOWN, ids,
                    "It leaves the cloud toward %s, and comes back only if the outside routes %s to the "

@@ -181,6 +181,9 @@ def test_trace_command(lab, net, wall):
     wall.set('ingress', deny, wall.rule('allow'))
     done = command(lab, net.b.ip, 'a "&b', '--port', '22')
     check(done.returncode == 3 and 'firewall_rule_id ' + deny in done.stdout, done)
+    lab.update('ports', 'port', net.a.port, name='a\x1b[2K')
+    done = command(lab, net.b.ip, net.a.ip, '--port', '80')
+    check('a?[2K' in done.stdout and '\x1b' not in done.stdout, done)
     done = command(lab, OUTSIDE, net.a.port['id'], '--protocol', 'icmp', '--json')
     check(done.returncode == 0 and [step['stage'] for step in json.loads(done.stdout)['steps']] ==
           ['nat', 'route', 'firewall', 'security_group', 'delivery'], done)
