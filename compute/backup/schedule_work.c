@@ -73,8 +73,9 @@ const char *schedule_source_name(const struct recovery *recovery, const Rs__Reco
     if (text_is(s->source_type, "volume")) {
         const struct mirror *cinder = &cinder_rest(recovery->nova->options.cinder)->mirror;
         const struct mirror_record *r = mirror_get(cinder, mirror_kind_of(cinder, "volume/"), s->source_id);
+        const Rs__CinderVolume *volume = r ? MIRROR_MESSAGE(r, Rs__CinderVolume) : NULL;
 
-        return r ? MIRROR_MESSAGE(r, Rs__CinderVolume)->name : NULL;
+        return volume && text_is(volume->project_id, s->project_id) ? volume->name : NULL;
     }
     return "";
 }
@@ -100,7 +101,8 @@ enum schedule_state schedule_state(const struct recovery *recovery, const Rs__Re
     if (schedule_source_name(recovery, s) == NULL) {
         if (s->protection) /* Protection is about to turn it off. */
             return SCHEDULE_DISABLED;
-        *ret_why = text_is(s->source_type, "server") ? "The server was deleted." : "The volume was deleted.";
+        *ret_why = text_is(s->source_type, "server") ? "The server was deleted."
+                                                     : "The volume was deleted or transferred.";
         return SCHEDULE_FAILED;
     }
     if (s->fail_reason[0] == '\0' && has_lost_newest(recovery, s))

@@ -271,7 +271,6 @@ static void find_parts(struct bundle *b, struct bundle_disk *d, const char *chos
                 d->disk->slot, d->name, path);
 }
 
-/* Whether the file wraps its disk in a way that is not read here, and so would pass for a raw disk. */
 /* Refuses now what the image service would refuse after the upload. Returns whether the file is gzipped. */
 static bool inspect_disk(struct bundle *b, struct bundle_disk *d, struct slice head)
 {

@@ -119,7 +119,8 @@ WAITS static int read_manifest(struct page *p, struct entry *e, struct arena *ar
         return rc;
     b->sealed = b->detached = true;
     b->availability_zone = b->target;
-    b->created_at = b->data_timestamp = (int64_t)info.time_us;
+    /* The manifest has no time of the end, and 0 would put 'needed_bytes' in doubt. */
+    b->created_at = b->data_timestamp = b->finished_at = (int64_t)info.time_us;
     b->object_count = info.objects;
     b->stored_bytes = (int64_t)info.stored_bytes;
     b->needed_bytes = (int64_t)info.needed_bytes;
@@ -177,8 +178,7 @@ static void revive(Rs__CinderBackup *b, const Rs__CinderBackup *found)
     b->object_count = found->object_count;
     b->stored_bytes = found->stored_bytes;
     b->needed_bytes = found->needed_bytes;
-    b->finished_at =
-        b->created_at; /* The manifest has no such time, and 0 would put 'needed_bytes' in doubt. */
+    b->finished_at = b->created_at;
     b->encrypted = found->encrypted;
     b->status = "available";
     b->fail_reason = "";

@@ -109,8 +109,18 @@ def test_points(site):
         check('ledger' in command(api, 'schedule', 'list'))
         site.volumes.delete('/volumes/' + doomed)
         now = api.ok(200, 'GET', schedule)['schedule']
-        check((now['status'], now['source_name'], now['fail_reason']) == ('failed', None, 'The volume was deleted.'))
+        check((now['status'], now['source_name']) == ('failed', None) and 'volume was deleted' in now['fail_reason'])
         api.ok(204, 'DELETE', schedule)
+    with report.test('a schedule does not follow its volume into another project'):
+        given = site.volumes.volume(name='ledger')['id']
+        made = answer(api, 'schedule', 'create', '--volume', given, '--name', 'n', '--every', '1w', '--keep-last', '1')
+        offer = site.volumes.ok(202, 'POST', '/os-volume-transfer', {'transfer': {'volume_id': given}})['transfer']
+        taker = cinder.Api(site.cloud)
+        taker.ok(202, 'POST', f'/os-volume-transfer/{offer["id"]}/accept', {'accept': {'auth_key': offer['auth_key']}})
+        now = api.ok(200, 'GET', '/backup-schedules/' + made['id'])['schedule']
+        check((now['status'], now['source_name']) == ('failed', None))
+        api.ok(204, 'DELETE', '/backup-schedules/' + made['id'])
+        taker.delete('/volumes/' + given)
     return volume
 
 
