@@ -3,8 +3,11 @@
 import json
 import os
 import subprocess
+import urllib.request
 
 from harness import Api, awkward, check, main
+from objects_page import Container, share
+from tenant import REFUSE_CHANGE, create
 from testkit.aws import S3_FULL, policy, service
 from testkit.cloud import PASSWORD, PROGRAM
 from testkit.s3_client import client, fails
@@ -19,10 +22,12 @@ def root_clients(site):
     return service(site.cloud, 'iam', key['access'], key['secret']), client(site.cloud, key['access'], key['secret'])
 
 
-def create(browser, action, **values):
-    browser.press(action)
-    browser.fill(**values)
-    browser.submit()
+def refuse(browser, request):
+    """Sends the form, whose change of this number is refused. IAM also reads by POST."""
+    reads = "!/Action=(?!List)/.test(options?.body)"
+    browser.js(REFUSE_CHANGE.replace("(options?.method ?? 'GET') === 'GET'", reads), request)
+    browser.send()
+    browser.sees(f'Change {request} is refused.')
 
 
 def shown_key(site):
@@ -48,10 +53,20 @@ def key_for_a_folder(site):
     browser.open('iam')
     create(browser, '@iam.create', name='inbox', usual='upload and delete', buckets=['reports'], folder='/in*/ ')
     browser.open('iam-keys')
-    create(browser, '@accessKeys.create', keyName=label, name='robot', policies=['inbox'])
+    browser.press('@accessKeys.create')
+    browser.fill(keyName=label, name='robot', policies=['AmazonS3FullAccess'])
+    refuse(browser, 4)
+    fails('NoSuchEntity', iam.get_user, UserName='robot')
+    browser.fill(policies=['inbox'])
+    browser.submit()
+    browser.fill(client='rclone')
+    settings = browser.find('dialog .copy.block code').get_attribute('textContent')
     access, robot = shown_key(site)
     browser.row_says(label, 'none recorded')
-    robot.put_object(Bucket='reports', Key='in*/a', Body=b'a')
+    upload = 'echo a >a; rclone copyto a "$(rclone listremotes)reports/in*/a"'
+    done = subprocess.run(['bash', '-ec', settings + upload], cwd=site.cloud.dir, capture_output=True, check=False,
+                          env={'HOME': site.cloud.dir, 'PATH': '/usr/bin:/bin'})
+    check((done.returncode, done.stdout) == (0, b'reports/\n'), done)
     check([o['Key'] for o in robot.list_objects_v2(Bucket='reports', Prefix='in*/')['Contents']] == ['in*/a'])
     for bucket, name in ('reports', 'inner/a'), ('wages', 'in*/a'):
         fails('AccessDenied', robot.put_object, Bucket=bucket, Key=name, Body=b'')
@@ -85,10 +100,29 @@ def key_for_a_folder(site):
     fails('NoSuchEntity', iam.get_access_key_last_used, AccessKeyId=access)
 
 
+def link_after_a_disabled_key(site):
+    browser, box = site.browser, Container(site, 'linked')
+    box.put('file')
+    box.deny_deletion()
+    browser.open('account')
+    browser.press('@s3keys.create')
+    access, _ = shown_key(site)
+    browser.act(access, '@accessKeys.deactivate')
+    browser.confirm(access)
+    box.show()
+    with urllib.request.urlopen(share(browser, 'file')) as answer:
+        check(answer.read() == b'file')
+
+
 def users_and_groups(site):
     browser, (iam, _) = site.browser, root_clients(site)
     browser.open('iam-groups')
-    create(browser, '@iamHolders.create', name='staff', policies=['AmazonS3ReadOnlyAccess'])
+    browser.press('@iamHolders.create')
+    browser.fill(name='staff', policies=['AdministratorAccess', 'AmazonS3FullAccess'])
+    refuse(browser, 3)
+    browser.fill(policies=['AmazonS3ReadOnlyAccess'])
+    browser.submit()
+    check(len(iam.list_attached_group_policies(GroupName='staff')['AttachedPolicies']) == 1)
     browser.audit('iam-groups')
     iam.create_group(GroupName='brief')
     browser.open('iam-users')
@@ -244,5 +278,5 @@ def team_by_command(site):
 
 
 if __name__ == '__main__':
-    main([key_for_a_folder, users_and_groups, policy_editor, team_by_form, team_by_command], '--no-compute',
-         role='member')
+    main([key_for_a_folder, link_after_a_disabled_key, users_and_groups, policy_editor, team_by_form, team_by_command],
+         '--no-compute', role='member')

@@ -13,6 +13,7 @@ from keystoneauth1 import loading, session
 from openstack.config import OpenStackConfig
 
 from harness import Api, awkward, check, main
+from tenant import REFUSE_CHANGE
 from testkit.cloud import Client
 from testkit.keystone import password_auth
 from testkit.swift_features import Swift, temp_url
@@ -34,6 +35,13 @@ def can_log_in(site, name, password):
     return site.api.send('POST', 'identity', '/auth/tokens', body)[0] == 201
 
 
+def refuse(browser, change):
+    """Sends the form, whose change of this number is refused."""
+    browser.js(REFUSE_CHANGE, change)
+    browser.send()
+    browser.sees(f'Change {change} is refused.')
+
+
 def users(site):
     browser, name, renamed = site.browser, awkward('ann'), awkward('anna')
     browser.open('users')
@@ -41,7 +49,10 @@ def users(site):
     browser.fill(name=name, password='one', repeated='other', email='ann@example.org', project='demo')
     browser.send()
     browser.sees('The two passwords differ')
-    browser.fill(repeated='one')
+    browser.fill(repeated='one', role='admin')
+    refuse(browser, 2)
+    check(not site.api.named('identity', '/users', name))
+    browser.fill(role='member')
     browser.submit()
     user = site.api.named('identity', '/users', name)
     check(user['email'] == 'ann@example.org' and can_log_in(site, name, 'one'), user)
@@ -90,11 +101,15 @@ def default_project_and_blanks(site):
     check(can_log_in(site, 'space', 'one'))
     user = site.api.named('identity', '/users', 'space')['id']
     browser.act('space', '@users.edit')
-    browser.fill(project='demo', role='reader')
+    browser.fill(project='demo', role='member')
+    refuse(browser, 2)
+    browser.fill(role='reader')
     browser.submit()
     check(roles_on(site, demo, user) == {'reader'})
+    site.api.call('PATCH', 'identity', '/users/' + user, {'user': {'default_project_id': None, 'email': 'no@default'}})
+    browser.row_says('space', 'no@default')
     browser.act('space', '@users.edit')
-    browser.fill(description='The role stays.')
+    browser.fill(project='demo', role='Stays: reader')
     browser.submit()
     check(roles_on(site, demo, user) == {'reader'})
 
@@ -105,7 +120,7 @@ def default_project_and_blanks(site):
     browser.find('dialog [name=name]:invalid')
     browser.cancel()
     check(site.api.send('POST', 'identity', '/projects', {'project': {'name': '   '}})[0] == 400)
-    check(make(site, 'user', ' by api ')['name'] == 'by api')
+    check(make(site, 'user', ' by api\u3000 ')['name'] == 'by api')
 
 
 def groups(site):
@@ -205,11 +220,16 @@ def roles(site):
         return [r['name'] for r in site.api.get('identity', f'/roles/{role}/implies')['role_inference']['implies']]
     browser.open('roles')
     browser.press('@roles.create')
-    browser.fill(name=name, implies=['reader'])
+    browser.fill(name=name, implies=['member'])
+    refuse(browser, 2)
+    browser.fill(implies=['reader'])
     browser.submit()
     check(implied() == ['reader'])
     browser.row_says(name, 'reader')
     browser.act(name, '@roles.edit')
+    browser.fill(implies=['service'])
+    refuse(browser, 3)
+    check(implied() == ['reader'])
     browser.fill(implies=['member'])
     browser.submit()
     check(implied() == ['member'])

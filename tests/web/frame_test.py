@@ -256,7 +256,10 @@ def ticks_on_two_pages(site):
     browser.click('Delete (2)')
     browser.confirm('003', '202')
     site.until('the deletion', lambda: set(names) - set(box.names()) == {'003', '202'})
-    browser.until('no ticks', lambda: '@objects.archive' not in browser.offered())
+    browser.gone('202')
+    browser.press('@table.previous')
+    browser.row('004')
+    check('@objects.archive' not in browser.offered(), 'a deleted row is still ticked')
 
 
 def double_click(site):

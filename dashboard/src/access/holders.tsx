@@ -12,7 +12,8 @@ import { perform, Trouble } from '../ui/notices'
 import { Copy, Facts, Head } from '../ui/parts'
 import { type Action, Table } from '../ui/table'
 import { checkDocument, documentField, editor, PolicyText } from './document'
-import { createUser, keyActions, keyColumns, listKeys, newKeyOf, newUserFields, policiesField, titleOf } from './keys'
+import { listKeys } from './key-list'
+import { createUser, keyActions, keyColumns, newKeyOf, newUserFields, policiesField, titleOf } from './keys'
 import {
     documentOf,
     dropPolicy,

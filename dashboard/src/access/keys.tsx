@@ -1,57 +1,29 @@
 // S3 keys: those of the project's IAM users, and the viewer's own.
+import { call } from '../api/client'
 import { ago, when } from '../base/format'
 import { useLive } from '../base/live'
 import { go, link } from '../base/route'
 import { session } from '../base/session'
 import { type Step, undoable } from '../base/steps'
 import { t } from '../base/words'
-import { first, iam, iamList } from '../objects/iam'
+import { first, iam } from '../objects/iam'
 import { KeySettings } from '../objects/key-settings'
-import { textOf } from '../objects/s3'
 import { asking, changing, Create, type Form, pick } from '../pages/resource'
 import { tell } from '../ui/dialog'
 import type { Field, Values } from '../ui/form'
 import { Head } from '../ui/parts'
 import { type Action, type Column, Table } from '../ui/table'
+import { type Key, listAllKeys, ownKeysPath } from './key-list'
 import { holderOptions, iamNameField, policyOptions, removeHolder } from './records'
 
-export interface Key {
-    id: string
-    name: string
-    user: string // Empty: the viewer.
-    maker: string
-    created: string
-    used: string
-    active: boolean
-    suspendedBy: string
-}
-
+// Clients begin with a list of buckets. With this tag, a user gets those that its policies open.
+const LISTS_OWN_BUCKETS = { 'Tags.member.1.Key': 'ringstack:list-buckets', 'Tags.member.1.Value': 'permitted' }
 const NEW_USER = '/' // No IAM user has this name.
-
-function keyOf(e: Element): Key {
-    const maker = textOf(e, 'MakerName')
-    return {
-        id: textOf(e, 'AccessKeyId'),
-        name: textOf(e, 'Name'),
-        user: textOf(e, 'UserName'),
-        maker: textOf(e, 'HandedOver') === 'true' ? t('bucketKeyHandedOver', { name: maker }) : maker,
-        created: textOf(e, 'CreateDate'),
-        used: textOf(e, 'LastUsedDate'),
-        active: textOf(e, 'Status') === 'Active',
-        suspendedBy: textOf(e, 'SuspendedBy'),
-    }
-}
-
-// Without 'whose', the viewer's own.
-export const listKeys = async (whose: Record<string, string>, signal?: AbortSignal): Promise<Key[]> =>
-    (await iamList('ListAccessKeys', { ...whose, WithLastUse: 'true', MaxItems: '1000' }, 'member', signal)).map(keyOf)
-
-export const listAllKeys = async (signal?: AbortSignal): Promise<Key[]> =>
-    (await Promise.all([listKeys({}, signal), listKeys({ AllUsers: 'true' }, signal)])).flat()
 
 export const titleOf = (key: Key): string => key.name || key.id
 export const userOf = (key: Key): string => key.user || t('access.you', { name: session.value!.user.name })
-export const lastUse = (used: string) => <span title={when(used)}>{ago(used) || t('access.noUse')}</span>
+export const lastUse = (used?: string) =>
+    used !== undefined && <span title={when(used)}>{ago(used) || t('access.noUse')}</span>
 
 export function stateOf(key: Key): string {
     if (key.suspendedBy) return t(key.suspendedBy === 'maker' ? 'bucketKeyLostMaker' : 'bucketKeyLostBucket')
@@ -95,7 +67,12 @@ export const keyActions = (): Action<Key>[] => [
             when: key => !key.active,
             run: key => change('UpdateAccessKey', key, { Status: 'Active' }),
         },
-        { id: '@accessKeys.delete', word: 'delete', sure: true, run: key => change('DeleteAccessKey', key) },
+        {
+            id: '@accessKeys.delete',
+            word: 'delete',
+            sure: true,
+            run: key => (key.user ? change('DeleteAccessKey', key) : call('identity', 'DELETE', ownKeysPath(key.id))),
+        },
     ]),
 ]
 
@@ -109,7 +86,7 @@ export const keyColumns: Column<Key>[] = [
 
 export async function createUser(step: Step, UserName: string, { policies, groups }: Values) {
     await step(
-        () => iam('CreateUser', { UserName }),
+        () => iam('CreateUser', { UserName, ...LISTS_OWN_BUCKETS }),
         () => removeHolder('User', UserName),
     )
     for (const PolicyArn of policies) await iam('AttachUserPolicy', { UserName, PolicyArn })

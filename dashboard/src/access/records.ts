@@ -1,9 +1,8 @@
 // IAM users and groups with what they hold, as the access pages read and delete them.
-import { LIST_MAX } from '../base/api'
 import { first, iam, iamList } from '../objects/iam'
 import { textOf } from '../objects/s3'
-import { accountPath, swift } from '../objects/swift'
-import { literal } from '../pages/resource'
+import { listBuckets } from '../pages/findable'
+import { named } from '../pages/resource'
 import type { Field, Option } from '../ui/form'
 
 export type HolderKind = 'User' | 'Group'
@@ -20,7 +19,6 @@ export interface HeldPolicy {
     inline: boolean
 }
 
-const BUCKETS_PAGE = 10000
 const BUILT_IN = 'arn:aws:iam::aws:'
 
 export const fieldOf = (kind: HolderKind, name: string): Record<string, string> => ({ [kind + 'Name']: name })
@@ -101,13 +99,4 @@ export async function removeHolder(kind: HolderKind, name: string): Promise<void
     await iam('Delete' + kind, own)
 }
 
-export async function bucketOptions(): Promise<Option[]> {
-    const names: string[] = []
-    for (let more = true; more && names.length < LIST_MAX;) {
-        const query = new URLSearchParams({ format: 'json', limit: String(BUCKETS_PAGE), marker: names.at(-1) ?? '' })
-        const page = (await (await swift('GET', `${accountPath()}?${query}`)).json()) as { name: string }[]
-        names.push(...page.map(bucket => bucket.name))
-        more = page.length === BUCKETS_PAGE
-    }
-    return literal(...names)
-}
+export const bucketOptions = async (): Promise<Option[]> => named(await listBuckets(new AbortController().signal))

@@ -7,7 +7,8 @@ import { type Field, Fields, initialOf, type Values } from '../ui/form'
 import { Trouble } from '../ui/notices'
 import { Head } from '../ui/parts'
 import { PolicyText } from './document'
-import { listAllKeys, titleOf, userOf } from './keys'
+import { listAllKeys } from './key-list'
+import { titleOf, userOf } from './keys'
 import { bucketOptions } from './records'
 
 interface Decider {

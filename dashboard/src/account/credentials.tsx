@@ -1,5 +1,6 @@
 // account/credentials.tsx - a user's S3 keys and application credentials on the current project.
-import { type Key, keyActions, keyColumns, listKeys, titleOf } from '../access/keys'
+import { type Key, listOwnKeys, ownKeysPath } from '../access/key-list'
+import { keyActions, keyColumns, titleOf } from '../access/keys'
 import { nameField, titled } from '../admin/identity'
 import { call, get } from '../api/client'
 import type { ApplicationCredential, Ec2Credential, NewApplicationCredential } from '../api/identity'
@@ -17,7 +18,6 @@ import type { Action } from '../ui/table'
 import { Authority } from './authority'
 import { connection, s3Environment, saveCloudsYaml, saveOpenrc } from './files'
 
-const keysPath = (): string => `/users/${session.value!.user.id}/credentials/OS-EC2`
 const credentialsPath = (): string => `/users/${session.value!.user.id}/application_credentials`
 const projectId = (): string => session.value!.project!.id
 
@@ -40,17 +40,17 @@ async function showKey(key: Ec2Credential) {
 }
 
 async function fetchKey(method: string, path: string, body?: object) {
-    await showKey((await call<{ credential: Ec2Credential }>('identity', method, keysPath() + path, body)).credential)
+    await showKey((await call<{ credential: Ec2Credential }>('identity', method, path, body)).credential)
 }
 
 export function S3Keys() {
-    const live = useLive('s3 keys', signal => listKeys({}, signal))
+    const live = useLive('s3 keys', listOwnKeys)
     const show: Action<Key> = {
         id: '@s3keys.show',
         word: 'account.showSecret',
-        go: key => perform(() => fetchKey('GET', '/' + encodeURIComponent(key.id))),
+        go: key => perform(() => fetchKey('GET', ownKeysPath(key.id))),
     }
-    const create = () => perform(() => fetchKey('POST', '', { tenant_id: projectId() }))
+    const create = () => perform(() => fetchKey('POST', ownKeysPath(), { tenant_id: projectId() }))
     return (
         <>
             <Trouble error={live.error} />

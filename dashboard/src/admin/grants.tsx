@@ -1,10 +1,9 @@
 // admin/grants.tsx - role assignments: who has which role where, on the page of a user, group or project.
 import { call, get } from '../api/client'
-import type { QualifiedRef, Role, RoleAssignment } from '../api/identity'
+import type { QualifiedRef, RoleAssignment } from '../api/identity'
 import { useLive } from '../base/live'
 import { link } from '../base/route'
 import { session } from '../base/session'
-import type { Step } from '../base/steps'
 import { t } from '../base/words'
 import { ask } from '../ui/dialog'
 import type { Field } from '../ui/form'
@@ -64,14 +63,19 @@ export const grantNames = async (subject: Subject, id: string): Promise<string[]
 export const grant = (project: string, kind: 'user' | 'group', id: string, role: string): Promise<unknown> =>
     call('identity', 'PUT', `/projects/${project}/${kind}s/${id}/roles/${role}`)
 
-// A later failure takes the role back, unless the holder had it before.
-export async function grantAnew(step: Step, project: string, kind: 'user' | 'group', id: string, role: string) {
-    const path = `/projects/${project}/${kind}s/${id}/roles`
-    if ((await get<{ roles: Role[] }>('identity', path)).roles.some(held => held.id === role)) return
-    await step(
-        () => grant(project, kind, id, role),
-        () => call('identity', 'DELETE', `${path}/${role}`),
+// Also those through groups and inheritance.
+export async function rolesOf(user: string, project: string): Promise<string[]> {
+    const query = new URLSearchParams({
+        effective: 'true',
+        include_names: 'true',
+        'user.id': user,
+        'scope.project.id': project,
+    })
+    const { role_assignments } = await get<{ role_assignments: RoleAssignment[] }>(
+        'identity',
+        `/role_assignments?${query}`,
     )
+    return [...new Set(role_assignments.map(held => held.role.name))]
 }
 
 // Not the one that this session administers by.

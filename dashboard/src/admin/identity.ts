@@ -72,14 +72,15 @@ export const domainField: Field = {
     required: true,
 }
 // The role that most people need comes first, so that admin is never granted by default.
+export const roleOptions = async (): Promise<Option[]> =>
+    (await optionsOf('role')()).sort((a, b) => Number(b.text === 'member') - Number(a.text === 'member'))
 export const roleField: Field = {
     name: 'role',
     word: 'admin.role',
     hint: 'admin.roleHint',
     kind: 'select',
     required: true,
-    options: async () =>
-        (await optionsOf('role')()).sort((a, b) => Number(b.text === 'member') - Number(a.text === 'member')),
+    options: roleOptions,
 }
 
 export const titled = (word: Word, name: string): string => `${t(word)}: ${name}`

@@ -1,6 +1,6 @@
 // admin/users.tsx - users, with their roles and groups.
 import { hasSecondFactor, resetSecondFactor } from '../account/second-factor'
-import { get } from '../api/client'
+import { call, get } from '../api/client'
 import type { Ec2Credential } from '../api/identity'
 import { link } from '../base/route'
 import { isAdmin, session } from '../base/session'
@@ -12,7 +12,7 @@ import { notify } from '../ui/notices'
 import { Button, Head } from '../ui/parts'
 import { type Action, runAll, Table } from '../ui/table'
 import { Detail, Enabled, removeAndLeave } from './detail'
-import { grant, grantAnew, grantNames, Grants } from './grants'
+import { grant, grantNames, Grants, rolesOf } from './grants'
 import { Memberships } from './groups'
 import {
     create,
@@ -25,6 +25,7 @@ import {
     pathOf,
     remove,
     roleField,
+    roleOptions,
     titled,
     update,
     useAll,
@@ -44,6 +45,17 @@ const projectField = (initial?: string): Field => ({
 
 const isNewDefault = (user: Labelled<'user'>, project: string): boolean =>
     !!project && project !== user.default_project_id
+
+// A user who has a role in the project keeps it, and gets no other.
+const firstRoleField = (user: Labelled<'user'>): Field => ({
+    ...roleField,
+    when: values => isNewDefault(user, values.project),
+    follows: 'project',
+    options: async values => {
+        const held = await rolesOf(user.id, values.project)
+        return held.length ? [{ value: 'held', text: t('admin.hasRoles', { roles: held.join(', ') }) }] : roleOptions()
+    },
+})
 
 function askCreate() {
     ask({
@@ -123,11 +135,15 @@ const actions: Action<Labelled<'user'>>[] = [
                 emailField(user.email),
                 descriptionField(user.description),
                 projectField(user.default_project_id),
-                { ...roleField, when: values => isNewDefault(user, values.project) },
+                firstRoleField(user),
             ],
             submit: ({ name, email, description, project, role }) =>
                 undoable(async step => {
-                    if (isNewDefault(user, project)) await grantAnew(step, project, 'user', user.id, role)
+                    if (isNewDefault(user, project) && !(await rolesOf(user.id, project)).length)
+                        await step(
+                            () => grant(project, 'user', user.id, role),
+                            () => call('identity', 'DELETE', `/projects/${project}/users/${user.id}/roles/${role}`),
+                        )
                     await update('user', user.id, { name, email, description, default_project_id: project || null })
                 }),
         }),

@@ -12,6 +12,7 @@ const names = new Map<string, string>()
 // The first row whose pattern fits "STATUS TEXT" words the refusal.
 const KINDS: [RegExp, Word][] = [
     [/^403 .*(policy|not authorized|access denied)/i, 'refusal.forbidden'],
+    [/^404 .*not reachable from subnet/, 'floating.needsRouter'],
     [/^404 /, 'refusal.gone'],
     [/^409 .*(duplicate entry|already exists)/i, 'refusal.taken'],
     [/^409 .*(in use|still has|DeleteConflict|not empty)/i, 'refusal.inUse'],

@@ -1,5 +1,6 @@
 // S3 keys that reach one bucket. Each is an IAM user whose path names the bucket, with a built-in policy.
-import { type Key, lastUse, listKeys, stateOf } from '../access/keys'
+import { type Key, listKeys } from '../access/key-list'
+import { lastUse, stateOf } from '../access/keys'
 import { removeHolder } from '../access/records'
 import { when } from '../base/format'
 import { useLive } from '../base/live'

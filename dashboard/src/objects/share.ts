@@ -3,6 +3,7 @@
 import { hmac } from '@noble/hashes/hmac'
 import { sha256 } from '@noble/hashes/sha2'
 import { bytesToHex, randomBytes } from '@noble/hashes/utils'
+import { listOwnKeys, ownKeysPath } from '../access/key-list'
 import { call, get } from '../api/client'
 import type { CatalogEntry, Ec2Credential } from '../api/identity'
 import { session } from '../base/session'
@@ -28,17 +29,12 @@ export async function temporaryUrl(path: string, key: string, { from, seconds, i
     return `${(await objectEndpoint()).origin}${strict(path)}?temp_url_sig=${signature}&temp_url_expires=${expires}${inline ? '&inline' : ''}`
 }
 
-// One of the user's S3 keys for this project; the first link makes one.
+// One of the user's active S3 keys for this project; the first link makes one.
 async function accessKey(): Promise<Ec2Credential> {
-    const { user, project } = session.value!,
-        path = `/users/${user.id}/credentials/OS-EC2`
-    const found = (await get<{ credentials: Ec2Credential[] }>('identity', path)).credentials.find(
-        c => c.tenant_id === project!.id,
-    )
-    return (
-        found ??
-        (await call<{ credential: Ec2Credential }>('identity', 'POST', path, { tenant_id: project!.id })).credential
-    )
+    const found = (await listOwnKeys()).find(key => key.active)
+    const body = found ? undefined : { tenant_id: session.value!.project!.id }
+    return (await call<{ credential: Ec2Credential }>('identity', found ? 'GET' : 'POST', ownKeysPath(found?.id), body))
+        .credential
 }
 
 export async function presign(objectPath: string, { from, seconds, inline }: Sharing): Promise<string> {

@@ -93,7 +93,7 @@ export function Table<T>({ name, live, id, title, columns, actions = [], href, e
         })
     }, [live.data, find, order, columns.length])
 
-    const ticks = useTicks(rows, id, pager), { toggle } = ticks
+    const ticks = useTicks(rows, !!live.data, id, pager), { toggle } = ticks
     const picked = [...ticks.elsewhere, ...ticks.inView]
     const sort = (column: number) => {
         const next: [number, boolean] = [column, order[0] === column ? !order[1] : true]

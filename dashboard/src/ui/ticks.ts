@@ -14,12 +14,13 @@ export interface Ticks<T> {
     acted: () => void
 }
 
-export function useTicks<T>(rows: T[], id: (row: T) => string, pager?: Pager): Ticks<T> {
+export function useTicks<T>(rows: T[], loaded: boolean, id: (row: T) => string, pager?: Pager): Ticks<T> {
     const [ticked, setTicked] = useState(new Map<string, { row: T; view: string }>())
     const actedAt = useRef<number>(undefined)
     const view = JSON.stringify([pager?.page, pager?.find, pager?.order])
     const inView = rows.filter(row => ticked.has(id(row)))
-    // A row that vanishes from the view in which it was last seen has been deleted.
+    // A row that vanishes from the view in which it was last seen has been deleted. Without a pager, Find may hide it.
+    if (loaded && pager) for (const [key, tick] of ticked) if (tick.view === view) ticked.delete(key)
     for (const row of inView) ticked.set(id(row), { row, view })
     if (actedAt.current !== undefined && actedAt.current !== lastChange()) {
         actedAt.current = undefined
