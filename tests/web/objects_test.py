@@ -681,6 +681,81 @@ def suspended_versions(site):
     warns('An older version of f/deep/x (1 B', submit=False)
 
 
+# Keeps the page's listings of versions waiting, and notes them. The folder f/ gets this many versions, if any.
+HOLD_VERSIONS = '''const send = window.fetch, [count] = arguments
+window.walks = []
+window.unstub = () => { window.fetch = send }
+window.fetch = async (url, options) => {
+    const query = new URL(url, location).searchParams, prefix = query.get('prefix')
+    if (!query.has('versions') || (count && prefix !== 'f/')) return send(url, options)
+    walks.push({prefix, signal: options.signal})
+    if (!count) return new Promise(() => {})
+    return new Response(`<ListVersionsResult>${'<DeleteMarker/>'.repeat(count)}</ListVersionsResult>`)
+}'''
+
+# Keeps the page's deletions waiting until release() is called.
+HOLD_DELETIONS = '''const send = window.fetch
+const released = new Promise(resolve => window.release = () => resolve(window.fetch = send))
+window.held = 0
+window.fetch = async (url, options) => {
+    if (options?.method === 'DELETE') await (held++, released)
+    return send(url, options)
+}'''
+
+
+def long_previews(site):
+    browser, box = site.browser, Container(site, 'previews', X_Versions_Enabled='true')
+
+    def walks_become(wanted):
+        """(prefix, whether the walk is stopped)"""
+        script = 'return walks.map(walk => [walk.prefix, !!walk.signal?.aborted])'
+        browser.until(str(wanted), lambda: browser.js(script) == wanted)
+
+    box.put('f/x')
+    box.set_versioning('Suspended')
+    box.show()
+    browser.js(HOLD_VERSIONS, 0)
+    browser.act('f/', '@objects.renameFolder')
+    browser.fill(name='g')
+    walks_become([['f/', False], ['g/', False]])
+    browser.fill(name='h')
+    walks_become([['f/', False], ['g/', True], ['h/', False]])
+    browser.cancel()
+    walks_become([['f/', True], ['g/', True], ['h/', True]])
+    browser.js('unstub()')
+
+    browser.js(HOLD_VERSIONS, 200001)
+    browser.act('f/', '@objects.renameFolder')
+    browser.fill(name='g')
+    browser.sees('Any content of f/ that was stored without versioning')
+    browser.submit()
+    browser.js('unstub()')
+    check(box.names() == ['g/x'])
+
+
+def undelete_during_uploads(site):
+    """In a suspended bucket, an upload takes over the version ID of the marker that the page has listed."""
+    browser, box = site.browser, Container(site, 'overtaken', X_Versions_Enabled='true')
+    contents = {'f/empty': b'', 'f/full': b'new', 'f/quiet': b'f/quiet'}
+    for name in contents:
+        box.put(name)
+    box.set_versioning('Suspended')
+    for name in contents:
+        check(box.s3('DELETE', '/' + name)[0] == 204)
+    box.show('versions')
+    browser.act('f/', '@versions.undelete')
+    browser.sees('Objects: 3.')
+    browser.js(HOLD_DELETIONS)
+    browser.send()
+    browser.until('three deletions', lambda: browser.js('return held') == 3)
+    for name in 'f/empty', 'f/full':
+        check(box.s3('PUT', '/' + name, contents[name])[0] == 200)
+    browser.js('release()')
+    browser.sees('Objects brought back')
+    check({name: box.read(name) for name in contents} == contents)
+    browser.sees('Objects brought back: 1')
+
+
 def undeleted_folders(site):
     browser = site.browser
     for box, count in zip(both_stores(site, 'undeleted', X_Versions_Enabled='true'), (510, 1)):
@@ -1031,6 +1106,8 @@ if __name__ == '__main__':
             self_service,
             versions,
             suspended_versions,
+            long_previews,
+            undelete_during_uploads,
             undeleted_folders,
             moves,
             bucket_retry,

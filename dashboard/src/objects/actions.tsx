@@ -5,14 +5,23 @@ import { go, link, route } from '../base/route'
 import { t, type Word } from '../base/words'
 import { asking, changing, type Form, kindOf, pick, worded } from '../pages/resource'
 import { ask, tell } from '../ui/dialog'
-import type { Values } from '../ui/form'
 import { complain, notify, perform } from '../ui/notices'
 import { Copy } from '../ui/parts'
 import type { Action } from '../ui/table'
 import { runJob } from './jobs'
 import { type Entry, looksLikeSegment, metadataOf, type ObjectStore, type Query } from './store'
 import { hasSegments, openContainer, SwiftStore } from './swift'
-import { hidingMarkers, Losses, lossName, lostByDeletion, lostByRename, lostByWrite, undelete } from './versions'
+import {
+    hidingMarkers,
+    longPreview,
+    Losses,
+    lossName,
+    lossWarning,
+    lostByDeletion,
+    lostByWrite,
+    markerRemover,
+    undelete,
+} from './versions'
 
 const NAMES_SHOWN = 90
 const LIFETIMES: Record<string, Word> = { 3600: 'oneHour', 86400: 'oneDay', 604800: 'oneWeek' }
@@ -67,10 +76,6 @@ function leave(store: ObjectStore, name: string, to?: string) {
     else location.hash = folderLink(container, folderOf(name))
 }
 
-// Only suspended versioning loses anything, and a preview would hold up each form for nothing.
-const warning = (store: ObjectStore, lost: (values: Values) => Promise<Entry[]>): Pick<Form, 'preview'> =>
-    store.versioning === 'suspended' ? { preview: async values => <Losses lost={await lost(values)} /> } : {}
-
 // As with mv, a final slash names the folder to move into. A folder moves only into one that exists.
 async function newName(store: ObjectStore, e: Entry, text: string): Promise<string> {
     const ownName = e.name.slice(folderOf(e.name).length)
@@ -94,7 +99,7 @@ const rename = (store: ObjectStore, e: Entry): Form => ({
             hint: e.folder ? 'renameFolderHint' : 'renameObjectHint',
         },
     ],
-    ...warning(store, async ({ name }) => lostByRename(store, e, await newName(store, e, name))),
+    ...lossWarning(store, e, ({ name }) => newName(store, e, name)),
     submit: async ({ name }, progress, signal) => {
         const to = await newName(store, e, name)
         if (to === e.name) return
@@ -124,21 +129,20 @@ const restore = (store: ObjectStore, e: Entry): Form => ({
 // A folder asks first, since it also brings back what was deleted from it long ago.
 function askUndelete(store: ObjectStore, chosen: Entry[]) {
     const bringBack = async (progress?: (share: number) => void, signal?: AbortSignal) => {
-        const objects = await hidingMarkers(store, chosen)
+        const objects = await hidingMarkers(store, chosen, signal)
         if (!objects.length) throw new Error(t('undeleteNothing'))
-        await undelete(store, objects, progress, signal)
-        notify(t('undeleted', { count: number(objects.length) }))
+        notify(t('undeleted', { count: number(await undelete(store, objects, progress, signal)) }))
     }
     if (chosen.every(isFile)) return void perform(() => bringBack())
     ask({
         title: t('undelete'),
         button: 'undelete',
         affects: chosen.map(fullName),
-        preview: async () => {
-            const { length } = await hidingMarkers(store, chosen)
+        ...longPreview(async (_, closed) => {
+            const { length } = await hidingMarkers(store, chosen, closed)
             if (!length) throw new Error(t('undeleteNothing'))
             return <p>{t('undeleteText', { count: number(length) })}</p>
-        },
+        }),
         submit: (_, progress, signal) => bringBack(progress, signal),
     })
 }
@@ -189,7 +193,7 @@ async function editMetadata(store: ObjectStore, e: Entry) {
             },
         ],
         // S3 changes metadata by a copy.
-        ...(store.api === 's3' && warning(store, () => lostByDeletion(store, e))),
+        ...(store.api === 's3' && lossWarning(store, e)),
         submit: v => store.setMetadata(e.name, { type: v.type, pairs: Object.entries(v.pairs) }),
     })
 }
@@ -235,7 +239,7 @@ export const objectActions = (store: ObjectStore): Action<Entry>[] => [
                 danger: true,
                 text: t(store.versioning === 'enabled' ? 'versionsStay' : 'sure'),
                 removes: () => firstNames(store, { prefix: folder.name }),
-                ...warning(store, () => lostByDeletion(store, folder)),
+                ...lossWarning(store, folder),
                 submit: (_values, progress, signal) =>
                     runJob({ action: 'delete-folder', bucket: store.container, name: folder.name }, progress, signal),
             }),
@@ -268,7 +272,7 @@ export const versionActions = (store: ObjectStore): Action<Entry>[] => [
             word: 'deleteVersion',
             when: isFile,
             sure: true,
-            run: e => remove(store, e.name, e.version),
+            run: e => (e.deleted ? markerRemover(store)(e) : remove(store, e.name, e.version)),
         },
     ]),
 ]
