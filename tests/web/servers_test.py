@@ -8,7 +8,8 @@ from selenium.webdriver.common.keys import Keys
 
 from harness import Api, Report, awkward, check, run_tests, site_of
 from servers_page import BOOT_S, act, glance, new_image, next_step, nova, reaches, screen_text, show
-from tenant import Office, Things, create, do, fail_each, follow, inventory, neutron, only_looks, remove, run_trace
+from tenant import (Office, Things, create, do, fail_each, follow, inventory, lose_answer, neutron, only_looks, remove,
+                    run_trace)
 from testkit import exports, guest_vm, images
 from testkit.machines import Machines
 
@@ -481,18 +482,11 @@ def real_guest(site):
     check(not site.api.named('network', '/ports', 'first'))
 
 
-# Sends the page's request for a server, and loses the answer.
-LOSE_ANSWER = '''const send = window.fetch
-window.fetch = async (url, options) => {
-    const answer = await send(url, options)
-    if (options?.method !== 'POST' || !url.endsWith('/servers')) return answer
-    window.fetch = send
-    throw new TypeError('lost')
-}'''
-
-
 def launch_retry(site):
-    """Every change fails once, the last one by the real quota. The retry has other choices, and loses its answer."""
+    """Every change fails once, the last one by the real quota. The retry has other choices, and loses answers.
+
+    The last request of a second launch reaches the cloud only after the page has given up.
+    """
     browser, member = site.browser, Api(site.api.port).log_in(*site.user('member'), 'admin')
     quota, subnets = '/os-quota-sets/' + site.api.project, {}
     for number, name in enumerate(('island', 'closed in'), 40):
@@ -517,6 +511,12 @@ def launch_retry(site):
         browser.click('m1.nano', 'label')
         next_step(browser)
         browser.find('[name=script]')
+
+    def check_key(name):
+        path = site.file(name + '.pem', site.downloaded(name + '.pem'))
+        os.chmod(path, 0o600)
+        public = subprocess.run(['ssh-keygen', '-y', '-f', path], capture_output=True, text=True, check=True).stdout
+        check(public.split()[1] in member.get('compute', '/os-keypairs/' + name)['keypair']['public_key'])
 
     def choose_again(volume, network):
         for _ in range(3):
@@ -550,7 +550,8 @@ def launch_retry(site):
         check('Give it a floating IP' not in browser.text())
     browser.audit('launch-unrouted')
     browser.fill(open=False)
-    browser.js(LOSE_ANSWER)
+    lose_answer(browser, 'POST', '/servers$')
+    lose_answer(browser, 'GET', '/volumes/[0-9a-f-]{36}$')
     press_create()
     browser.sees('Show it in the list', 120)
     server = reaches(site, 'retried', 'ACTIVE', key_name='retried', security_groups=[{'name': 'default'}])
@@ -558,10 +559,20 @@ def launch_retry(site):
     check(inventory(site) - before == {('servers', server['id']), ('ports', port['id']), ('volumes', volume['id'])})
     check([ip['subnet_id'] for ip in port['fixed_ips']] == [subnets['island']['id']], port)
     check(volume['size'] == 2 and volume['attachments'][0]['server_id'] == server['id'], volume)
-    path = site.file('retried.pem', site.downloaded('retried.pem'))
-    os.chmod(path, 0o600)
-    public = subprocess.run(['ssh-keygen', '-y', '-f', path], capture_output=True, text=True, check=True).stdout
-    check(public.split()[1] in member.get('compute', '/os-keypairs/retried')['keypair']['public_key'])
+    check_key('retried')
+    site.api.call('DELETE', 'compute', '/servers/' + server['id'])
+
+    browser.open('images')
+    browser.act('retried', '@images.launch')
+    choose(dict(volumeName='late', size=1), dict(subnetId='island'))
+    browser.fill(name='late', key='A new key pair', open=False)
+    lose_answer(browser, 'POST', '/servers$', late=True)
+    press_create()
+    browser.sees('the server may exist')
+    check(browser.js('return deliver()') == 202)
+    server = reaches(site, 'late', 'ACTIVE', key_name='late')
+    cinder(site).becomes('late', status='in-use')
+    check_key('late')
     site.api.call('DELETE', 'compute', '/servers/' + server['id'])
 
 

@@ -143,6 +143,28 @@ def inventory(site):
     }
 
 
+LOSE_ANSWER = '''const send = window.fetch, [method, path, late] = arguments
+window.fetch = async (url, options) => {
+    if (options?.method !== method || !String(url).match(path)) return send(url, options)
+    window.fetch = send
+    window.deliver = async () => (await send(url, options)).status
+    if (!late) await window.deliver()
+    throw new TypeError('lost')
+}'''
+
+
+def lose_answer(browser, method, path, late=False):
+    """The page's next request to a path of this pattern gets no answer. A late one reaches the cloud by deliver()."""
+    browser.js(LOSE_ANSWER, method, path, late)
+
+
+def confirm_key(site):
+    """What Protect asks before the first plan."""
+    site.browser.find('dialog [type=submit]:disabled', 'I have this key')
+    site.browser.fill(typed=site.api.get('cluster', '/recovery-key')['id'])
+    site.browser.submit()
+
+
 def fail_each(site, changes, send=None):
     """Sends the form once for each of its changes, which is refused then. No try may leave anything."""
     before = inventory(site)

@@ -1,16 +1,17 @@
 // pages/launch.tsx - from nothing to a server in five steps: volume, network, image and size, create, reach it.
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
-import { ApiError, call, get, type Json, list } from '../base/api'
+import { call, type Json, list } from '../base/api'
 import { changed, useLive } from '../base/live'
 import { link } from '../base/route'
 import { has, mayChange } from '../base/session'
 import { isTransient, type Step, undoable } from '../base/steps'
 import { remember, remembered } from '../base/store'
 import { t, type Word } from '../base/words'
+import { allow } from '../objects/store'
 import { type Field, Fields, initialOf, type Values } from '../ui/form'
 import { Trouble } from '../ui/notices'
 import { Head, Icon, State } from '../ui/parts'
-import { activeImages, createVolume, gib, imageChoices, imageGib, inTransition, listVolumes, sized, volumeAction } from './cinder'
+import { activeImages, createVolume, gib, imageChoices, imageGib, listVolumes, sized, volumeAction } from './cinder'
 import { cloudImageForm, isBootFile } from './cloud-images'
 import { createFloating } from './floating'
 import { createKey, listKeys, removeKey, savePrivateKey } from './keypairs'
@@ -21,9 +22,9 @@ import { byId, type Collection, Create, literal, named, nameOf } from './resourc
 import { connect, createRouter, removeRouter } from './routers'
 import { createRule } from './security'
 import { flavorText, listFlavors, MADE_WITH_SERVER, memoryOf } from './servers'
+import { settled } from './settled'
 import { SshCommand } from './ssh-command'
 
-const LOOK_MS = 500, WAIT_MAX_MS = 60 * 60 * 1000
 const NEW_KEY = ' ', KEY_STEM_MAX = 64
 const choice = (...pairs: [string, Word][]) => pairs.map(([value, word]) => ({ value, text: t(word) }))
 
@@ -112,19 +113,13 @@ async function openGroup(step: Step): Promise<Json> {
     return group
 }
 
-async function settledVolume(id: string): Promise<Json> {
-    for (const end = Date.now() + WAIT_MAX_MS; ;) {
-        const { volume } = await get('volume', '/volumes/' + id)
-        if (!inTransition([volume]) || Date.now() > end) return volume
-        await new Promise(resolve => setTimeout(resolve, LOOK_MS))
-    }
-}
+const settledVolume = (id: string): Promise<Json> => settled('volume', '/volumes/' + id, 'volume', 'launch.slow')
 
 // Waits until the volume is gone, since the next try may need its quota.
 async function removeVolume({ id }: Json) {
     await settledVolume(id)
     await call('volume', 'DELETE', '/volumes/' + id)
-    await settledVolume(id).catch(error => { if (!(error instanceof ApiError) || error.status !== 404) throw error })
+    await settledVolume(id).catch(allow(404))
 }
 
 function disksOf(v: Values, image: Json, volume: Json): Json {
@@ -178,17 +173,15 @@ async function newKey(serverName: string): Promise<Json> {
     return createKey(name)
 }
 
-// A request whose answer is lost may have made the server. Gives no ID if that cannot be told.
+// A request whose answer is lost may have made the server, or may make it yet. Gives no ID unless the server is listed.
 async function newServer(server: Json): Promise<string | undefined> {
     const namesakes = async (): Promise<string[]> => (await list('compute', '/servers', 'servers')).filter(s => s.name === server.name.trim()).map(s => s.id)
     const before = await namesakes()
     try {
         return (await call('compute', 'POST', '/servers', { server })).server.id
     } catch (error) {
-        const now = isTransient(error) ? await namesakes().catch(() => undefined) : before
-        const made = now?.find(id => !before.includes(id))
-        if (now && !made) throw error
-        return made
+        if (!isTransient(error)) throw error
+        return (await namesakes().catch(() => [])).find(id => !before.includes(id))
     }
 }
 

@@ -3,12 +3,13 @@ import { useEffect, useMemo, useState } from 'preact/hooks'
 import { call, list } from '../api/client'
 import type { Named } from '../api/common'
 import type { FileRange, ImportAnswer, ImportPlan } from '../api/machine-import'
-import { ApiError, send } from '../base/api'
+import { send } from '../base/api'
 import { bytes } from '../base/format'
 import { go } from '../base/route'
 import { SPARSE_TYPE, withoutZeros } from '../base/sparse'
 import { Store, useStore } from '../base/store'
 import { t } from '../base/words'
+import { allow } from '../objects/store'
 import type { Option, Values } from '../ui/form'
 import { Trouble } from '../ui/notices'
 import { Button, Facts } from '../ui/parts'
@@ -86,10 +87,7 @@ const discardUploads = (name: string): Promise<unknown> =>
 // Uploads belong to a name, so a try under another name would leave those of the failed one behind.
 async function begin(job: Job, plan: ImportPlan): Promise<void> {
     if (job.begun === plan.name) return
-    if (job.begun)
-        await discardUploads(job.begun).catch(error => {
-            if (!(error instanceof ApiError) || error.status !== 404) throw error
-        })
+    if (job.begun) await discardUploads(job.begun).catch(allow(404))
     job.begun = plan.begun ? undefined : plan.name
 }
 

@@ -4,12 +4,12 @@ import { get } from '../api/client'
 import type { Server } from '../api/compute'
 import type { Image } from '../api/image'
 import type { Port, SecurityGroupRule } from '../api/network'
-import { ApiError } from '../base/api'
 import { useLive } from '../base/live'
 import { link } from '../base/route'
 import { shellQuote } from '../base/save'
 import { has } from '../base/session'
 import { t, type Word } from '../base/words'
+import { allow } from '../objects/store'
 import { type Field, Fields, type Values } from '../ui/form'
 import { Trouble } from '../ui/notices'
 import { Copy } from '../ui/parts'
@@ -40,10 +40,7 @@ const admitsSsh = (rule: SecurityGroupRule, address: string): boolean =>
     (rule.port_range_max ?? SSH_PORT) >= SSH_PORT
 
 // A key pair is its user's alone, and a key pair, image or group may be deleted or another project's.
-function hidden(error: unknown): undefined {
-    if (error instanceof ApiError && [403, 404].includes(error.status)) return undefined
-    throw error
-}
+const hidden = allow(403, 404)
 
 async function wayIn(port: Port, signal: AbortSignal): Promise<{ address?: string; open?: boolean }> {
     const [floating] = await floatingIps.where({ port_id: port.id }, signal)
@@ -77,13 +74,13 @@ async function accessTo(server: Server, signal: AbortSignal): Promise<Access> {
     const address = ways.find(way => way.open)?.address
     if (!address) return { obstacle: ways.some(way => way.address) ? 'ssh.closed' : 'ssh.noAddress' }
     const path = '/os-keypairs/' + encodeURIComponent(server.key_name)
-    const [key, login = ''] = await Promise.all([
+    const [key, login] = await Promise.all([
         get<{ keypair: { public_key: string } }>('compute', path, signal).catch(hidden),
         loginOf(server, signal).catch(hidden),
     ])
     return {
         address,
-        login,
+        login: login ?? '',
         keyFile: GENERATED_KEY.test(key?.keypair.public_key ?? '') ? server.key_name + '.pem' : '',
     }
 }
