@@ -6,7 +6,7 @@ from pathlib import Path
 
 from browser import NARROW, WIDE
 from harness import awkward, check, main
-from tenant import Things, create, do, follow, only_looks, remove
+from tenant import Things, confirm_key, create, do, follow, lose_answer, only_looks, remove
 from testkit.cloud import PROGRAM
 from testkit.fake_s3 import KEYS, FakeS3
 
@@ -24,17 +24,6 @@ ONE_FILE = '''
         HTMLFormElement.prototype.submit = submit
     }
     location.hash += '/sda1/etc'
-'''
-
-# The next change reaches the cloud, but its answer does not come back.
-LOSE_ANSWER = '''
-    const {fetch} = window
-    window.fetch = async (url, options) => {
-        const answer = await fetch(url, options)
-        if (options?.method !== 'POST') return answer
-        window.fetch = fetch
-        throw new TypeError('lost')
-    }
 '''
 
 # Tells the next click that the cloud has no recovery key.
@@ -172,15 +161,19 @@ def recovery_key(site):
     browser.refused('has a recovery key already')
     check(key_id(site) == first)
     browser.press('@protection.replaceKey')
-    browser.js(LOSE_ANSWER)
+    browser.find('dialog [type=submit]:disabled')
+    browser.fill(typed=first)
+    lose_answer(browser, 'POST', '/recovery-key$')
     browser.refused('')
-    for saves in False, True:
-        browser.press('@protection.start')
-        browser.sees('was not confirmed as saved')
-        browser.submit()
-        key = browser.find('dialog .copy code').text
-        if not saves:
-            browser.cancel()
+    unseen = key_id(site)
+    check(unseen != first)
+    browser.press('@protection.start')
+    browser.find('dialog [type=submit]:disabled', 'I have this key')
+    check(unseen in browser.find('dialog').text)
+    browser.cancel()
+    browser.sees(unseen)
+    create(browser, '@protection.replaceKey', typed=unseen)
+    key = browser.find('dialog .copy code').text
     browser.press('@protection.saveKey')
     path = Path(site.cloud.data, 'recovery-key')
     path.write_bytes(site.downloaded('ringstack-recovery-key'))
@@ -188,6 +181,8 @@ def recovery_key(site):
                    capture_output=True)
     browser.fill(typed=key[-5:])
     browser.submit()
+    browser.press('@protection.start')
+    confirm_key(site)
     browser.find('dialog [name=target]')
     browser.cancel()
     kept = browser.js('return JSON.stringify([localStorage, sessionStorage, location.href])')
@@ -221,13 +216,20 @@ def protect_with_defaults(site):
 
     browser.open('protection')
     browser.press('@protection.start')
+    confirm_key(site)
     browser.sees('allows all projects to use the target')
+    lose_answer(browser, 'POST', '/targets/set$')
+    browser.send()
+    browser.find('dialog .trouble')
+    check(not target()['all_projects'], 'the target is open without a plan')
     browser.fill(every='often')
     browser.send()
     browser.sees('5m to 52w')
     check(not target()['all_projects'], 'a refused plan has opened the target')
     browser.fill(every='', all=False, project='admin')
-    browser.submit()
+    lose_answer(browser, 'POST', '/protection/start$', late=True)
+    browser.refused('stays open')
+    check(browser.js('return deliver()') == 200)
     check(not target()['all_projects'] and [one['name'] for one in target()['projects']] == ['admin'], target())
     check([plan['project_name'] for plan in site.until('the first backups', settled)['plans']] == ['admin'])
     check(swift.call('HEAD', '/volumebackups')[0] == 404)
@@ -280,6 +282,18 @@ def narrow_korean(site):
         site.log_out()
 
 
+def key_after_stop(site):
+    """The backups of protect_with_defaults() outlast their plans, and the cloud refuses a new key for their sake."""
+    browser = site.browser
+    site.log_in('admin')
+    status = site.api.call('POST', 'cluster', '/protection/stop', {'all': True})
+    check(status['in_use'] and not status['plans'], status)
+    browser.open('protection')
+    browser.sees('Nothing is protected')
+    browser.sees(key_id(site))
+    check('@protection.replaceKey' not in browser.offered())
+
+
 if __name__ == '__main__':
-    main([schedules, points_and_restores, recovery_key, protect_with_defaults, narrow_korean],
+    main([schedules, points_and_restores, recovery_key, protect_with_defaults, narrow_korean, key_after_stop],
          '--no-compute', role='member')

@@ -1,7 +1,7 @@
 #!/usr/bin/env tests/python
 """The pages about the whole cloud: all projects, protection, jobs, and the activity log's sentences."""
 from harness import Api, awkward, check, main
-from tenant import create, do, follow
+from tenant import confirm_key, create, do, follow
 from testkit.fake_s3 import KEYS, FakeS3
 from testkit.keystone import demo_password
 from testkit.targets import add_target
@@ -155,7 +155,10 @@ def protection(site):
     new_volume(site, demo_of(site), 'bare')
     browser.open('protection')
     browser.sees('Nothing is protected')
-    create(browser, '@protection.start', all=False, project='admin', target='far', keep_weekly='4')
+    browser.press('@protection.start')
+    confirm_key(site)
+    browser.fill(all=False, project='admin', target='far', keep_weekly='4')
+    browser.submit()
     browser.row_says('admin', '4 weekly')
     browser.row_says('demo', 'Not protected')
     browser.audit('protection')

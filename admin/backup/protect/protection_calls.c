@@ -109,11 +109,11 @@ static int answer_status(struct protection *pr, json_t **ret_answer, struct erro
         json_array_append_new(plans, plan_json(pr, PLAN_OF(r)));
         searching |= PLAN_OF(r)->scanned_at != PLAN_OF(r)->requested_at;
     }
-    *ret_answer =
-        json_pack("{s:o, s:b, s:b, s:I, s:I, s:I, s:o, s:o, s:o, s:o}", "plans", plans, "paused",
-                  protection_is_paused(pr), "searching", searching, "protected", s.current, "waiting",
-                  s.waiting, "failed", s.failed, "unprotected", s.gaps, "protected_items", s.saved,
-                  "projects_without_plan", s.outside, "targets", protection_describe_targets(pr));
+    *ret_answer = json_pack("{s:o, s:b, s:b, s:b, s:I, s:I, s:I, s:o, s:o, s:o, s:o}", "plans", plans,
+                            "in_use", protection_is_in_use(pr->cloud), "paused", protection_is_paused(pr),
+                            "searching", searching, "protected", s.current, "waiting", s.waiting, "failed",
+                            s.failed, "unprotected", s.gaps, "protected_items", s.saved,
+                            "projects_without_plan", s.outside, "targets", protection_describe_targets(pr));
     return *ret_answer ? 0 : error_set(err, -ENOMEM, "no memory");
 }
 

@@ -4,7 +4,7 @@ import { get } from '../api/client'
 import type { Keep, SourceType } from '../api/recovery'
 import { bytes, number, when } from '../base/format'
 import { useLive } from '../base/live'
-import { undoable } from '../base/steps'
+import { isTransient, undoable } from '../base/steps'
 import { language, t } from '../base/words'
 import { withBeneath } from '../pages/narrow'
 import { holdsVolumeBackups, kindWords } from '../pages/recovery'
@@ -16,7 +16,7 @@ import { complain, perform, Trouble } from '../ui/notices'
 import { Button, Facts, Head } from '../ui/parts'
 import type { Action, Column } from '../ui/table'
 import { change, durationText } from './cluster'
-import { askKey, getKeyId, isUnsaved } from './recovery-key'
+import { askKey, getKeyId, withKeyHeld } from './recovery-key'
 import { listTargets, type Target } from './targets'
 
 const ITEMS_SHOWN = 1000 // As in admin/backup/protect/protection_calls.c.
@@ -50,16 +50,19 @@ interface Pace {
 
 interface Status {
     plans: Plan[]
+    in_use?: boolean // There is a plan or a protected backup. A proxy of 0.5 does not send this, nor the items.
     paused: boolean
     searching: boolean
     protected: number
     waiting: number
     failed: number
     unprotected: Item[]
-    protected_items: Item[]
+    protected_items?: Item[]
     projects_without_plan: Record<string, string>
     targets: Pace[]
 }
+
+const getProtection = (signal?: AbortSignal): Promise<Status> => get('cluster', '/protection', signal)
 
 // The status counts these both as waiting and as failed.
 const countRetried = (status: Status): number => status.unprotected.filter(gap => gap.working && gap.error).length
@@ -108,24 +111,37 @@ function Opening({ project, name }: { project: string | null; name: string }) {
     return <p class="caution">{t(project === null ? 'protect.opensToAll' : 'protect.opensToOne', { name })}</p>
 }
 
+// A request without an answer may have worked, or may work yet. Only a refusal shows that it has no effect.
+async function openAndStore(project: string | null, { name, projects }: Target, store: () => Promise<unknown>) {
+    const before = projects.map(({ id }) => id)
+    const setUsers = (who: object) => change('/targets/set', { name, ...who })
+    const isIt = (plan: Plan) => plan.project_id === project && plan.target === name
+    let mayBeOpen = true
+    let mayBeStored = false
+    const close = async () => {
+        if (!mayBeOpen) return
+        if (mayBeStored || (await getProtection()).plans.some(isIt)) throw new Error(t('protect.staysOpen', { name }))
+        await setUsers({ projects: before })
+    }
+    await undoable(async () => {
+        await setUsers(project ? { projects: [...before, project] } : { all_projects: true }).catch(error => {
+            mayBeOpen = isTransient(error)
+            throw error
+        })
+        await store().catch(error => {
+            mayBeStored = isTransient(error)
+            throw error
+        })
+    }, close)
+}
+
 // An empty field is not sent, so that no default shortens a retention that is in force.
 async function start(project: string | null, values: Values) {
     const given = settingFields().filter(({ name }) => (values[name] ?? '') !== '')
+    const settings = Object.fromEntries(given.map(({ name }) => [name, values[name]]))
+    const store = () => change('/protection/start', { ...scopeOf(project), ...settings })
     const target = (await listTargets()).find(x => x.name === values.target)
-    await undoable(async step => {
-        if (target && isClosedTo(project, target)) {
-            const projects = target.projects.map(({ id }) => id)
-            const allow = (who: object) => change('/targets/set', { name: target.name, ...who })
-            await step(
-                () => allow(project ? { projects: [...projects, project] } : { all_projects: true }),
-                () => allow({ projects }),
-            )
-        }
-        await change('/protection/start', {
-            ...scopeOf(project),
-            ...Object.fromEntries(given.map(({ name }) => [name, values[name]])),
-        })
-    })
+    await (target && isClosedTo(project, target) ? openAndStore(project, target, store) : store())
 }
 
 const chosenProject = (v: Values): string | null => (v.all ? null : String(v.project))
@@ -143,13 +159,6 @@ const askStart = () =>
         body: v => <Opening project={chosenProject(v)} name={v.target} />,
         submit: v => start(chosenProject(v), v),
     })
-
-// Nothing is protected with a key that nobody has. The cloud refuses to replace the key once protection is in use.
-async function askKeyThenStart(inUse: boolean) {
-    const id = await getKeyId()
-    if (!id || (!inUse && isUnsaved(id))) askKey(id, askStart)
-    else askStart()
-}
 
 const askStop = () =>
     ask({
@@ -247,7 +256,7 @@ function Gaps({ status: { unprotected, searching } }: { status: Status }) {
     )
 }
 
-function Protected({ status: { protected: count, protected_items: items } }: { status: Status }) {
+function Protected({ status: { protected: count, protected_items: items = [] } }: { status: Status }) {
     const order = (item: Item) => `${item.project_name} ${itemName(item)}`
     return (
         <List
@@ -288,20 +297,17 @@ function PaceWarning({ pace: { name, behind, slowest_seconds } }: { pace: Pace }
 }
 
 export function Protection() {
-    const { data: status, error } = useLive(
-        'protection',
-        signal => get<Status>('cluster', '/protection', signal),
-        s => s.searching || s.waiting > 0,
-    )
+    const { data: status, error } = useLive('protection', getProtection, s => s.searching || s.waiting > 0)
     const keyId = useLive('recovery key', getKeyId).data
-    const inUse = !!status?.plans.length
+    const hasPlans = !!status?.plans.length
+    const mayReplaceKey = !!status && !(status.in_use ?? hasPlans)
     const backUp = () => perform(() => change('/protection/now'), t('protect.begun'))
     return (
         <>
             <Head title={t('protect.page')}>
-                {inUse && <Button action="@protection.now" word="protect.now" onClick={backUp} />}
-                {inUse && <Button action="@protection.stop" word="protect.stop" onClick={askStop} />}
-                {status && !inUse && keyId && (
+                {hasPlans && <Button action="@protection.now" word="protect.now" onClick={backUp} />}
+                {hasPlans && <Button action="@protection.stop" word="protect.stop" onClick={askStop} />}
+                {mayReplaceKey && keyId && (
                     <Button action="@protection.replaceKey" word="protect.keyReplace" onClick={() => askKey(keyId)} />
                 )}
                 <Button
@@ -309,20 +315,20 @@ export function Protection() {
                     word="protect.start"
                     create
                     disabled={!status}
-                    onClick={() => askKeyThenStart(inUse).catch(complain)}
+                    onClick={() => (hasPlans ? askStart() : withKeyHeld(askStart).catch(complain))}
                 />
             </Head>
             <Trouble error={error} />
             {keyId && (
                 <p class="note">
-                    {t('protect.keyText', { id: keyId })} {!inUse && t('protect.keyLostText')}
+                    {t('protect.keyText', { id: keyId })} {mayReplaceKey && t('protect.keyLostText')}
                 </p>
             )}
             {status?.paused && <p class="caution">{t('protect.paused')}</p>}
             {status?.targets.map(pace => (
                 <PaceWarning key={pace.name} pace={pace} />
             ))}
-            {inUse && (
+            {hasPlans && (
                 <Facts
                     facts={[
                         ['protect.protected', number(status.protected)],
@@ -332,9 +338,9 @@ export function Protection() {
                 />
             )}
             {status && <Plans status={status} />}
-            {inUse && <Gaps status={status} />}
-            {inUse && <Estimates status={status} />}
-            {inUse && <Protected status={status} />}
+            {hasPlans && <Gaps status={status} />}
+            {hasPlans && <Estimates status={status} />}
+            {hasPlans && <Protected status={status} />}
         </>
     )
 }
