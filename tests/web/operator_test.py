@@ -223,11 +223,6 @@ def staged_changes(site):
     browser.audit('repair')
     browser.press('@rings.resume')
     site.until('the end of the pause', lambda: not site.api.get('cluster', '/rings')['paused'])
-    job = site.until('a step of the rebalance', lambda: next(
-        (job for job in site.api.get('cluster', '/activity')['running'] if job['action'] == 'rebalance'), None))
-    browser.js(ANSWER_ONCE, '/activity?limit=1', 200, {'running': [job | {'progress': ''}]})   # The step soon ends.
-    browser.open('jobs')
-    browser.row_says(job['subject'], f'{job["replicas_left"]:,} replicas left')
 
 
 def charts(site):
@@ -401,6 +396,13 @@ def reload_and_lose(site):
     browser.act(name, '@drives.abandon')
     browser.submit()
     check(weights(site, number) == {None})
+
+    def shows_step():
+        """The step cannot end, since replicas move to the other drive of the machine that is down."""
+        return any(f'{job["replicas_left"]:,} replicas left' in browser.row(job['subject']).text
+                   for job in site.api.get('cluster', '/activity')['running'] if job['action'] == 'rebalance')
+    browser.open('jobs')
+    browser.until('a step of the rebalance', shows_step)
     browser.open('cluster')
     browser.sees('no failure')
     browser.sees('Machine down')
