@@ -34,7 +34,8 @@ int iam_text(struct aws_call *c, const char *field, enum iam_text kind, size_t m
     if (value.size && !text)
         return -ENOMEM;
     if (!value.size || value.size > max || memchr(value.data, 0, value.size) || !http_valid_utf8(value) || !fits(text, kind))
-        return aws_error(c, 400, "ValidationError", "1 validation error detected: %s must have 1 to %zu characters%s.", field, max,
+        return aws_error(c, 400, "ValidationError", "1 validation error detected: %s must have 1 to %zu %s%s.", field, max,
+                         kind == IAM_ANY ? "bytes" : "characters",
                          kind == IAM_NAME ? " that are letters, digits or one of _+=,.@-" :
                          kind == IAM_PATH ? ", no blanks, and begin and end with a slash" : "");
     *ret = text;

@@ -101,14 +101,27 @@ def uses(a, b):
 
 
 def findings(a, _):
+    a.s3.create_bucket(Bucket='bbb')
+
     def found(*args, **more):
-        return [(f['Code'], f['Action']) for f in ask(a, 'GetPolicyFindings', PolicyDocument=policy(*args, **more))]
-    check(found(['s3:get*', 's3:ListBucket', 'kms:Decrypt', '*'], ['arn:aws:s3:::b', 'arn:aws:s3:::b/*']) == [])
+        return [(f['Code'], f['Text']) for f in ask(a, 'GetPolicyFindings', PolicyDocument=policy(*args, **more))]
+    check(found(['s3:get*', 's3:ListBucket', 'kms:Decrypt', '*'], ['arn:aws:s3:::bbb', 'arn:aws:s3:::bbb/*']) == [])
     check(found(['s3:GetObject', 's3:ListBucket'], 'arn:aws:s3:::b*') == [])
     check(found(['s3:GetObjekt', 'ss3:GetObject'], effect='Deny') ==
           [('UnknownAction', 's3:GetObjekt'), ('UnknownAction', 'ss3:GetObject')])
-    check(found(['s3:GetObject', 's3:*'], 'arn:aws:s3:::b') == [('NeedsObject', 's3:GetObject')])
-    check(found('s3:ListBucket', 'arn:aws:s3:::b/*') == [('NeedsBucket', 's3:ListBucket')])
+    check(found(['s3:GetObject', 's3:*'], 'arn:aws:s3:::bbb') == [('NeedsObject', 's3:GetObject')])
+    check(found('s3:ListBucket', 'arn:aws:s3:::bbb/*') == [('NeedsBucket', 's3:ListBucket')])
+    for resource in 'arn:aws:s3:::bbb', 'arn:aws:s3:::bbb/*':
+        check(found('s3:ListAllMyBuckets', resource) == [('NeedsAll', 's3:ListAllMyBuckets')])
+    check(found('s3:ListAllMyBuckets', 'arn:aws:s3:::*') == [])
+    regional = 'arn:aws:s3:us-east-1:123456789012:bbb/*'
+    check(found('s3:*', regional, 'Deny') == [('RegionInResource', regional)])
+    check(found('s3:*', 'arn:aws:s3:::s3://bbb/*') == [('UnknownBucket', 's3:')])
+    check(found(['s3:GetObject', 's3:ListBucket'], Condition={'StringLike': {'s3:prefix': 'a/*'}}) ==
+          [('PrefixOfObject', 's3:GetObject')])
+    home = policy('s3:*', 'arn:aws:s3:::bbb/${aws:username}/*')
+    check([[f['Code'] for f in ask(a, 'GetPolicyFindings', PolicyDocument=text)]
+           for text in (home, home.replace('2012', '2008'))] == [[], ['NeedsVersion']])
     good = {'Effect': 'Allow', 'Action': 's3:*', 'Resource': '*'}
     for wrong, said in (({'Resource': 'my-bucket'}, '"my-bucket"'), ({'Actions': 's3:*'}, '"Actions"'),
                         ({'Condition': {'StringIs': {'s3:prefix': 'a'}}}, '"StringIs"'),
