@@ -3,6 +3,7 @@
  * The quotas come before the members, so that nobody works without them. A failure takes back all earlier steps. */
 #include "cmd/project_create.h"
 
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -10,8 +11,10 @@
 
 #include "base/arena.h"
 #include "base/base64.h"
+#include "base/http/http.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "base/typed.h"
 #include "cmd/api_client.h"
 #include "cmd/client.h"
 
@@ -76,7 +79,7 @@ struct team {
     json_t *limits;    /* An array by service, of objects. */
     json_t *members;   /* Paths such as "users/ID". */
     json_t *passwords; /* By the name of a new user. */
-    json_t *undo;      /* Requests, the last first: service, method, path and header. */
+    json_t *undo;      /* Requests, the last first: service, method, path, header, and what each undoes. */
 };
 
 /* --- Requests. --- */
@@ -108,10 +111,23 @@ static bool change(struct team *t, enum service service, struct api_request requ
     return answer != NULL;
 }
 
-static void note_undo(struct team *t, enum service service, const char *method, const char *path,
-                      const char *header)
+static void note_undo(struct team *t, enum service service, struct api_request request, const char *what)
 {
-    json_array_insert_new(t->undo, 0, json_pack("[i, s, s, s?]", service, method, path, header));
+    json_array_insert_new(
+        t->undo, 0,
+        json_pack("[i, s, s, s?, s]", service, request.method, request.path, request.header, what));
+}
+
+/* The signals are blocked, so that they end the command only between two steps. */
+static bool is_interrupted(struct team *t)
+{
+    sigset_t pending;
+
+    sigpending(&pending);
+    if (!sigismember(&pending, SIGINT) && !sigismember(&pending, SIGTERM) && !sigismember(&pending, SIGHUP))
+        return false;
+    error_set(&t->err, -EINTR, "interrupted");
+    return true;
 }
 
 /* The first entry of one of Keystone's lists, as its member 'wanted'. "": the list is empty. NULL: it failed. */
@@ -132,6 +148,9 @@ static const char *find_id(struct team *t, const char *kind, const char *name, c
 
     if (!id || id[0])
         return id;
+    if (name[0] &&
+        change(t, IDENTITY, (struct api_request){"GET", arena_printf(&t->arena, "/%ss", kind), .id = name}))
+        return name; /* It is an ID. */
     error_set(&t->err, -ENOENT, "there is no %s '%s'%s", kind, name,
               strcmp(kind, "user") == 0 ? "; --new-user creates one" : "");
     return NULL;
@@ -140,6 +159,7 @@ static const char *find_id(struct team *t, const char *kind, const char *name, c
 /* Takes 'fields'. The new ID; NULL: it failed. */
 static const char *create(struct team *t, const char *kind, json_t *fields)
 {
+    const char *what = arena_printf(&t->arena, "The %s '%s'", kind, json_text_of(fields, "name"));
     const char *path = arena_printf(&t->arena, "/%ss", kind);
     json_t *answer =
         send_to(t, IDENTITY, (struct api_request){"POST", path, .body = json_pack("{s:o}", kind, fields)});
@@ -147,7 +167,10 @@ static const char *create(struct team *t, const char *kind, json_t *fields)
 
     json_decref(answer);
     if (id)
-        note_undo(t, IDENTITY, "DELETE", arena_printf(&t->arena, "%s/%s", path, id), NULL);
+        note_undo(
+            t, IDENTITY,
+            (struct api_request){.method = "DELETE", .path = arena_printf(&t->arena, "%s/%s", path, id)},
+            what);
     return id;
 }
 
@@ -213,7 +236,9 @@ static bool set_object_limit(struct team *t, json_int_t gib)
     const char *header = arena_printf(&t->arena, "X-Account-Meta-Quota-Bytes: %lld", gib << GIB_SHIFT);
     if (!change(t, OBJECTS, (struct api_request){"POST", account, .header = header}))
         return false;
-    note_undo(t, OBJECTS, "POST", account, "X-Remove-Account-Meta-Quota-Bytes: yes");
+    note_undo(t, OBJECTS,
+              (struct api_request){"POST", account, .header = "X-Remove-Account-Meta-Quota-Bytes: yes"},
+              "A quota");
     return true;
 }
 
@@ -236,7 +261,7 @@ static bool set_limits(struct team *t, enum service service, json_t *limits)
             t, service,
             (struct api_request){"PUT", path, .body = json_pack("{s:O}", services[service].member, limits)}))
         return false;
-    note_undo(t, service, "DELETE", path, NULL);
+    note_undo(t, service, (struct api_request){.method = "DELETE", .path = path}, "A quota");
     return true;
 }
 
@@ -279,7 +304,7 @@ static bool build(struct team *t)
             return false;
     }
     for (const char *name; (name = next_name(t, &new_users));)
-        if (!json_object_get(t->passwords, name) && !create_user(t, name))
+        if (is_interrupted(t) || (!json_object_get(t->passwords, name) && !create_user(t, name)))
             return false;
     for (size_t i = 0; i < json_array_size(t->members); i++) {
         const char *path = arena_printf(&t->arena, "/projects/%s/%s/roles/%s", t->id,
@@ -287,7 +312,7 @@ static bool build(struct team *t)
         if (!change(t, IDENTITY, (struct api_request){.method = "PUT", .path = path}))
             return false;
     }
-    return true;
+    return !is_interrupted(t);
 }
 
 static void take_back(struct team *t)
@@ -302,14 +327,47 @@ static void take_back(struct team *t)
 
         if (change(t, (enum service)json_integer_value(json_array_get(step, 0)), request))
             continue;
-        fprintf(stderr, "%s was not taken back: %s\n", request.path, t->err.text);
+        print_plain(stderr, json_string_value(json_array_get(step, 4)));
+        fprintf(stderr, " is left: %s\n", t->err.text);
         whole = false;
     }
-    if (whole && t->id)
+    if (!whole)
+        fprintf(stderr, "Before you try again, run 'openstack user delete' and 'ringstack project remove' "
+                        "for what is left.\n");
+    else if (t->id)
         fprintf(stderr, "The project was deleted again, with its quotas and new users.\n");
 }
 
 /* --- The command. --- */
+
+/* A list as it was pasted, with commas as its only separator. NULL stays. */
+static const char *tidy_list(struct team *t, const char *typed)
+{
+    char *list = typed ? arena_str(&t->arena, slice_str(typed)) : NULL;
+
+    if (!list)
+        return typed;
+    typed_blanks(list);
+    for (char *at = list; (at = strpbrk(at, ";\t\r\n"));)
+        *at = ',';
+    return list;
+}
+
+static int read_names(struct team *t, const struct cli_command *command)
+{
+    const char *const texts[] = {t->name, t->description, t->users, t->groups, t->new_users};
+
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
+        if (!http_valid_utf8(slice_str(texts[i])))
+            return cli_usage(command, "a name or the description is not UTF-8");
+    if (t->new_users && strchr(t->new_users, '/'))
+        return cli_usage(
+            command, "--new-user takes names without a slash; new users belong to the project's --domain");
+    t->users = tidy_list(t, t->users);
+    t->groups = tidy_list(t, t->groups);
+    t->new_users = tidy_list(t, t->new_users);
+    return 0;
+}
 
 static int read_limits(struct team *t, const struct cli_command *command)
 {
@@ -355,13 +413,22 @@ static void print_team(const struct team *t, bool json)
 static int run(struct team *t, const struct cli_command *command, bool json)
 {
     int status = read_limits(t, command);
+    sigset_t ending;
 
+    if (status == 0)
+        status = read_names(t, command);
     if (status)
         return status;
     t->api = api_client_open("identity", "/v3", &t->err);
+    sigemptyset(&ending);
+    for (const int *number = (const int[]){SIGINT, SIGTERM, SIGHUP, SIGPIPE, 0}; *number; number++)
+        sigaddset(&ending, *number);
+    pthread_sigmask(SIG_BLOCK, &ending, NULL);
     if (t->api && build(t)) {
         print_team(t, json);
-        return 0;
+        if (fflush(stdout) == 0 && !ferror(stdout))
+            return 0;
+        error_set(&t->err, -EIO, "the result cannot be printed");
     }
     status = cli_failed(command, &t->err);
     take_back(t);
