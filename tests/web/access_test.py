@@ -2,6 +2,7 @@
 """S3 access: keys, IAM users, groups and policies, and the test of a key. Also a new team, by form and by command."""
 import json
 import os
+import signal
 import subprocess
 import urllib.request
 
@@ -13,13 +14,23 @@ from testkit.cloud import PASSWORD, PROGRAM
 from testkit.s3_client import client, fails
 
 GIB = 1 << 30
+# The first new user waits for release(). The network is then down for the first deletion.
+HOLD_USERS_AND_CUT = '''const send = window.fetch, held = new Promise(resolve => window.release = resolve)
+window.fetch = async (url, options) => {
+    if (options?.method === 'POST' && url.endsWith('/users')) await held
+    if (options?.method !== 'DELETE') return send(url, options)
+    window.fetch = send
+    throw new TypeError()
+}'''
 
 
 def root_clients(site):
     """Of IAM and S3."""
     path = f'/users/{site.api.user}/credentials/OS-EC2'
     key = site.api.call('POST', 'identity', path, {'tenant_id': site.api.project})['credential']
-    return service(site.cloud, 'iam', key['access'], key['secret']), client(site.cloud, key['access'], key['secret'])
+    s3 = client(site.cloud, key['access'], key['secret'])
+    s3.keys = key['access'], key['secret']
+    return service(site.cloud, 'iam', *s3.keys), s3
 
 
 def refuse(browser, request):
@@ -50,8 +61,11 @@ def key_for_a_folder(site):
     browser, (iam, s3), label = site.browser, root_clients(site), awkward('nightly')
     for bucket in 'reports', 'wages':
         s3.create_bucket(Bucket=bucket)
+    kms_key = service(site.cloud, 'kms', *s3.keys).create_key()['KeyMetadata']['Arn']
+    s3.put_bucket_encryption(Bucket='reports', ServerSideEncryptionConfiguration={'Rules': [
+        {'ApplyServerSideEncryptionByDefault': {'SSEAlgorithm': 'aws:kms', 'KMSMasterKeyID': kms_key}}]})
     browser.open('iam')
-    create(browser, '@iam.create', name='inbox', usual='upload and delete', buckets=['reports'], folder='/in*/ ')
+    create(browser, '@iam.create', name='inbox', usual='upload and delete', buckets=['reports'], folder='s3://reports/in*/* ')
     browser.open('iam-keys')
     browser.press('@accessKeys.create')
     browser.fill(keyName=label, name='robot', policies=['AmazonS3FullAccess'])
@@ -78,8 +92,12 @@ def key_for_a_folder(site):
     browser.act(label, '@accessKeys.test')
     said = verdict(browser, action='Upload', bucket='reports', object='in*/b')
     check('Allowed' in said and 'Policy inbox, statement 1' in said and '"s3:PutObject"' in said, said)
+    check('KMS key' in said)
     browser.audit('iam-test')
     check('No statement allows it' in verdict(browser, object='inner/b'))
+    home = {'StringEquals': {'s3:prefix': '', 's3:delimiter': '/'}}
+    iam.put_user_policy(UserName='robot', PolicyName='top', PolicyDocument=policy('s3:ListBucket', Condition=home))
+    check('Allowed' in verdict(browser, action='List', object=''))
     iam.put_user_policy(UserName='robot', PolicyName='keep', PolicyDocument=policy('s3:Delete*', effect='Deny'))
     said = verdict(browser, action='Another', actionName='s3:DeleteObject', object='in*/a')
     check('Denied' in said and 'Inline policy keep, statement 1' in said, said)
@@ -180,7 +198,7 @@ def policy_editor(site):
     browser.sees('line 2')
     browser.fill(policy=policy('s3:GetObjekt'))
     browser.sees('Statement 1: this cloud has no action s3:GetObjekt')
-    browser.fill(policy=text)
+    browser.fill(policy='\ufeff' + text.replace(' ', '\u00a0').replace('"', '”'))
     browser.submit()
     arn, = (p['Arn'] for p in iam.list_policies(Scope='Local')['Policies'] if p['PolicyName'] == 'written')
     for _ in range(4):
@@ -240,6 +258,14 @@ def team_by_form(site):
     before = traces_of_teams(site)
     browser.open('projects')
     browser.press('@projects.create')
+    browser.fill(name=name, newUsers='first, second')
+    browser.js(HOLD_USERS_AND_CUT)
+    browser.send()
+    site.until('the project', lambda: site.api.named('identity', '/projects', name))
+    browser.cancel()
+    browser.js('release()')
+    site.until('the end of the cancelled team', lambda: traces_of_teams(site) == before)
+    browser.press('@projects.create')
     browser.fill(name=name, users=[member[0]], newUsers='cy ,\n\ndemo', **{
         'object-store.gib': 5, 'compute.cores': 99, 'volume.gigabytes': -1, 'network.router': 0,
         'load-balancer.pool': 8, 'image.image_count_total': 9})
@@ -248,8 +274,7 @@ def team_by_form(site):
     browser.fill(newUsers='cy ,\n\ndee; cy', **{'compute.cores': 6})
     browser.submit()
     browser.sees('Copy the passwords now')
-    passwords = dict(browser.js('return [...document.querySelectorAll("dialog dt")].map('
-                                'term => [term.textContent, term.nextSibling.querySelector("code").textContent])'))
+    passwords = dict(map(str.split, browser.find('dialog .copy code').text.splitlines()))
     browser.dismiss()
     check(list(passwords) == ['cy', 'dee'], passwords)
     check_team(site, name, passwords, member)
@@ -269,8 +294,15 @@ def team_by_command(site):
     check("no user 'nobody'" in run(1, '--user', 'nobody'))
     check('--ram takes a whole number' in run(2, '--ram', 'much'))
     check('deleted again' in run(1, '--new-user', 'eve,demo'))
-    check(traces_of_teams(site) == before)
-    made = json.loads(run(0, '--json', '--user', 'Default/' + member[0], '--new-user', 'eve, fay', '--new-user', 'eve'))
+    check('without a slash' in run(2, '--new-user', 'Default/eve'))
+    command = [PROGRAM, 'project', 'create', name, '--domain', 'default', '--new-user']
+    with open('/dev/full', 'w') as full:
+        check(subprocess.run([*command, 'eve'], env=openrc, stdout=full, check=False).returncode == 1)
+    with subprocess.Popen([*command, ','.join(f'pupil{n}' for n in range(500))], env=openrc) as running:
+        site.until('the first user', lambda: site.api.named('identity', '/users', 'pupil0'))
+        running.send_signal(signal.SIGINT)
+    check(running.returncode == 1 and traces_of_teams(site) == before)
+    made = json.loads(run(0, '--json', '--user', 'Default/' + member[0], '--new-user', '\ufeffeve; fay', '--new-user', 'eve'))
     check(list(made['passwords']) == ['eve', 'fay'], made)
     check_team(site, name, made['passwords'], member)
     run(1)

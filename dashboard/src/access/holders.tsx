@@ -11,7 +11,7 @@ import { List } from '../ui/list'
 import { perform, Trouble } from '../ui/notices'
 import { Copy, Facts, Head } from '../ui/parts'
 import { type Action, Table } from '../ui/table'
-import { checkDocument, documentField, editor, PolicyText } from './document'
+import { checkDocument, documentField, editor, PolicyText, unpasted } from './document'
 import { listKeys } from './key-list'
 import { createUser, keyActions, keyColumns, newKeyOf, newUserFields, policiesField, titleOf } from './keys'
 import {
@@ -119,7 +119,7 @@ function Policies({ kind, name }: { kind: HolderKind; name: string }) {
             body: editor,
             fields: [documentField(await read(policy))],
             preview: v => checkDocument(v.policy),
-            submit: v => iam(`Put${kind}Policy`, { ...own, PolicyName: policy.id, PolicyDocument: v.policy }),
+            submit: v => iam(`Put${kind}Policy`, { ...own, PolicyName: policy.id, PolicyDocument: unpasted(v.policy) }),
         })
     const drop = (policy: HeldPolicy) => dropPolicy(kind, name, policy)
     const actions: Action<HeldPolicy>[] = [

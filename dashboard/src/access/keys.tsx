@@ -8,6 +8,7 @@ import { type Step, undoable } from '../base/steps'
 import { t } from '../base/words'
 import { first, iam } from '../objects/iam'
 import { KeySettings } from '../objects/key-settings'
+import { withBeneath } from '../pages/narrow'
 import { asking, changing, Create, type Form, pick } from '../pages/resource'
 import { tell } from '../ui/dialog'
 import type { Field, Values } from '../ui/form'
@@ -76,12 +77,19 @@ export const keyActions = (): Action<Key>[] => [
     ]),
 ]
 
+const nameColumn: Column<Key> = { word: 'name', value: titleOf, wide: true }
+const lastUseColumn: Column<Key> = {
+    word: 'access.lastUse',
+    value: key => key.used,
+    show: key => lastUse(key.used),
+    minor: true,
+}
 export const keyColumns: Column<Key>[] = [
-    { word: 'name', value: titleOf, wide: true },
+    withBeneath(nameColumn, lastUseColumn),
     { word: 'account.accessKey', value: key => key.id, show: key => <code>{key.id}</code>, minor: true },
     { word: 'state', value: stateOf },
     { word: 'bucketKeyMaker', value: key => key.maker, minor: true },
-    { word: 'access.lastUse', value: key => key.used, show: key => lastUse(key.used) },
+    lastUseColumn,
 ]
 
 export async function createUser(step: Step, UserName: string, { policies, groups }: Values) {
@@ -101,7 +109,10 @@ export const newUserFields: Field[] = [
 ]
 
 async function createKey(user: string, Name: string) {
-    const made = await iam('CreateAccessKey', { UserName: user })
+    const made = await iam('CreateAccessKey', { UserName: user }).catch((error: Error) => {
+        if (error.message.includes('AccessKeysPerUser')) error.message = t('access.twoKeys')
+        throw error
+    })
     const key = { id: first(made, 'AccessKeyId'), user }
     if (Name)
         await undoable(
@@ -141,7 +152,6 @@ const newKey = (): Form => ({
 })
 
 export function AccessKeys() {
-    const [name, ...rest] = keyColumns
     const user: Column<Key> = {
         word: 'iamUser',
         value: userOf,
@@ -161,7 +171,7 @@ export function AccessKeys() {
                 title={titleOf}
                 actions={keyActions()}
                 empty="account.noS3Keys"
-                columns={[name, user, ...rest]}
+                columns={[withBeneath(nameColumn, user, lastUseColumn), user, ...keyColumns.slice(1)]}
             />
         </>
     )

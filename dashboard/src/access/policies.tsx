@@ -11,7 +11,16 @@ import type { Option, Values } from '../ui/form'
 import { perform } from '../ui/notices'
 import { Head } from '../ui/parts'
 import { type Action, Table } from '../ui/table'
-import { checkDocument, documentField, editor, PolicyText, USUAL_CASES, usualPolicy } from './document'
+import {
+    checkDocument,
+    documentField,
+    editor,
+    folderOf,
+    PolicyText,
+    unpasted,
+    USUAL_CASES,
+    usualPolicy,
+} from './document'
 import { bucketOptions, documentOf, iamNameField } from './records'
 
 // The code of this refusal is also that of a document that is too long.
@@ -85,11 +94,23 @@ const holderForm = (verb: 'Attach' | 'Detach', policy: Policy): Form => ({
 const isUsual = (values: Values): boolean => values.usual !== 'json'
 const documentFrom = (v: Values): string =>
     isUsual(v)
-        ? usualPolicy(v.usual, v.allBuckets ? undefined : v.buckets, v.allBuckets ? '' : v.folder.trim())
-        : v.policy
+        ? usualPolicy(v.usual, v.allBuckets ? undefined : v.buckets, v.allBuckets ? '' : v.folder)
+        : unpasted(v.policy)
+
+function UsualPolicy({ values }: { values: Values }) {
+    const folder = folderOf(values.folder),
+        buckets: string[] = values.allBuckets ? [] : values.buckets
+    const places = buckets.map(bucket => `s3://${bucket}/${folder && folder + '/'}`).join(', ')
+    return (
+        <>
+            {places && <p>{t('access.covers', { places })}</p>}
+            <PolicyText text={documentFrom(values)} />
+        </>
+    )
+}
 
 const newPolicy = (): Form => ({
-    body: values => (isUsual(values) ? <PolicyText text={documentFrom(values)} /> : editor()),
+    body: values => (isUsual(values) ? <UsualPolicy values={values} /> : editor()),
     fields: [
         iamNameField(128),
         pick(
@@ -133,7 +154,7 @@ async function edit(policy: Policy): Promise<void> {
         body: editor,
         fields: [documentField(await documentOf(policy.id))],
         preview: v => checkDocument(v.policy),
-        submit: v => saveDocument(policy.id, v.policy),
+        submit: v => saveDocument(policy.id, unpasted(v.policy)),
     })
 }
 

@@ -50,9 +50,7 @@ const REASONS: Record<Explanation['reason'], Word> = {
 }
 
 const keyOptions = async () =>
-    (await listAllKeys())
-        .filter(key => key.active)
-        .map(key => ({ value: key.id, text: `${userOf(key)}: ${titleOf(key)}` }))
+    (await listAllKeys()).map(key => ({ value: key.id, text: `${userOf(key)}: ${titleOf(key)}` }))
 
 const fieldsOf = (key?: string): Field[] => [
     pick('key', 'account.s3Key', keyOptions, key),
@@ -67,6 +65,13 @@ const fieldsOf = (key?: string): Field[] => [
 
 function explain({ key, action, actionName, bucket, object }: Values): Promise<Explanation> {
     const query = new URLSearchParams({ key, action: action === OTHER ? actionName : action, bucket, object })
+    // As clients list a folder.
+    if (action === 'ListBucket')
+        for (const [name, value] of [
+            ['delimiter', '/'],
+            ['prefix', object],
+        ])
+            query.set(name, value)
     return get('object-store', `/?explain-access&${query.toString().replaceAll('+', '%20')}`)
 }
 
@@ -84,14 +89,14 @@ function Verdict({ allowed, reason, statements, request_conditions, needs_kms_ke
     return (
         <section class="card">
             <p class={`big state ${allowed ? 'good' : 'bad'}`}>{t(allowed ? 'access.allowed' : 'access.denied')}</p>
-            <p>{t(REASONS[reason])}</p>
-            {statements.map((decider, i) => (
-                <Statement key={i} {...decider} />
-            ))}
             {request_conditions.length > 0 && (
                 <p class="caution">{t('access.conditions', { keys: request_conditions.join(', ') })}</p>
             )}
             {allowed && needs_kms_key && <p class="caution">{t('access.kms')}</p>}
+            <p>{t(REASONS[reason])}</p>
+            {statements.map((decider, i) => (
+                <Statement key={i} {...decider} />
+            ))}
         </section>
     )
 }

@@ -66,16 +66,18 @@ const fields = (): Field[] => [
     ...sets.filter(set => has(set.service)).flatMap(quotaFields),
 ]
 
-const createUndoably = async (step: Step, kind: 'project' | 'user', record: object): Promise<string> =>
-    (
-        await step(
-            () => create(kind, record),
-            made => remove(kind, made.id),
-        )
-    ).id
+// If the deletion fails, its error names what is left.
+async function createUndoably(step: Step, kind: 'project' | 'user', record: object): Promise<string> {
+    const undo = (made: { id: string; name: string }) =>
+        remove(kind, made.id).catch((error: Error) => {
+            error.message = `${t('team.left', { name: made.name })} ${error.message}`
+            throw error
+        })
+    return (await step(() => create(kind, record), undo)).id
+}
 
 // The quotas come before the members, so that nobody works without them.
-async function createTeam(step: Step, v: Values, passwords: Map<string, string>) {
+async function createTeam(step: Step, v: Values, passwords: Map<string, string>, signal: AbortSignal) {
     const { name, description, domain_id } = v
     const project = await createUndoably(step, 'project', {
         name,
@@ -92,10 +94,13 @@ async function createTeam(step: Step, v: Values, passwords: Map<string, string>)
         )
     }
     const users: string[] = [...v.users]
-    for (const [user, password] of passwords)
+    for (const [user, password] of passwords) {
+        signal.throwIfAborted()
         users.push(await createUndoably(step, 'user', { name: user, password, domain_id, default_project_id: project }))
+    }
     for (const user of users) await grant(project, 'user', user, v.role)
     for (const group of v.groups) await grant(project, 'group', group, v.role)
+    signal.throwIfAborted()
 }
 
 function showPasswords(passwords: Map<string, string>) {
@@ -103,16 +108,7 @@ function showPasswords(passwords: Map<string, string>) {
         t('team.newUsers'),
         <div class="secrets">
             <p class="caution">{t('team.passwordsOnce')}</p>
-            <dl class="facts">
-                {[...passwords].map(([name, password]) => (
-                    <div key={name}>
-                        <dt>{name}</dt>
-                        <dd>
-                            <Copy text={password} />
-                        </dd>
-                    </div>
-                ))}
-            </dl>
+            <Copy block text={[...passwords].map(([name, password]) => `${name}\t${password}`).join('\n')} />
         </div>,
     )
 }
@@ -133,9 +129,9 @@ export function askTeam() {
                     })}
             </p>
         ),
-        submit: async values => {
+        submit: async (values, _, signal) => {
             const passwords = new Map(namesIn(values.newUsers).map(name => [name, newPassword()]))
-            await undoable(step => createTeam(step, values, passwords))
+            await undoable(step => createTeam(step, values, passwords, signal))
             if (passwords.size) showPasswords(passwords)
         },
     })

@@ -2,6 +2,9 @@
 import { ApiError } from './api'
 import { t } from './words'
 
+const UNDO_PATIENCE_MS = 5000,
+    UNDO_PAUSE_MS = 1000
+
 // Such an error is no refusal: the request may work the next time, or may have worked.
 export const isTransient = (error: unknown): boolean =>
     !(error instanceof ApiError) || error.status === 0 || error.status === 429 || error.status >= 500
@@ -20,6 +23,18 @@ export async function uninterrupted<T>(work: () => Promise<T>): Promise<T> {
     }
 }
 
+// The outage that failed a step fails its undoing too, but may be short.
+async function persist(undo: () => Promise<unknown>, until: number): Promise<unknown> {
+    for (;;) {
+        try {
+            return await undo()
+        } catch (error) {
+            if (!(error instanceof ApiError) || !isTransient(error) || Date.now() >= until) throw error
+        }
+        await new Promise(resolve => setTimeout(resolve, UNDO_PAUSE_MS))
+    }
+}
+
 // If a step fails, the earlier ones are taken back, the last first. 'undos' take back what was done before.
 export function undoable<T>(work: (step: Step) => Promise<T>, ...undos: (() => Promise<unknown>)[]): Promise<T> {
     const step: Step = async (change, undo) => {
@@ -30,7 +45,8 @@ export function undoable<T>(work: (step: Step) => Promise<T>, ...undos: (() => P
     return uninterrupted(() =>
         work(step).catch(async (error: Error) => {
             const failures: Error[] = []
-            for (const undo of undos) await undo().catch((failure: Error) => failures.push(failure))
+            const until = Date.now() + UNDO_PATIENCE_MS
+            for (const undo of undos) await persist(undo, until).catch((failure: Error) => failures.push(failure))
             if (failures.length && !(error instanceof DOMException))
                 error.message += ' ' + t('undoFailed', { reason: failures[0].message })
             throw error

@@ -6,7 +6,7 @@ import { session } from '../base/session'
 import { Store, useStore } from '../base/store'
 import { t, type Word } from '../base/words'
 import { Fields, type Field, initialOf, type Values } from './form'
-import { Trouble } from './notices'
+import { complain, Trouble } from './notices'
 
 const open = new Store<{ id: number, show: (close: () => void) => ComponentChildren }[]>([])
 const NAMES_MAX = 100, TYPING_MS = 200
@@ -125,6 +125,7 @@ function Form({ question, close }: { question: Question, close: () => void }) {
             await submit(values, setShare, stop.current.signal)
             close()
         } catch (error) {
+            if (stop.current.signal.aborted) complain(error)   // The dialog is closed.
             setError(error)
             setShare(undefined)
             setBusy(false)
