@@ -39,8 +39,10 @@ static const json_t *item_at(const json_t *value, size_t i)
 
 static bool has_wildcard(struct slice text)
 {
-    return memchr(text.data, '*', text.size) || memchr(text.data, '?', text.size) ||
-           memchr(text.data, '$', text.size);
+    for (size_t i = 0; i < text.size; i++)
+        if (text.data[i] == '*' || text.data[i] == '?' || text.data[i] == '$')
+            return true;
+    return false;
 }
 
 /* An error counts as "it exists". */
@@ -76,7 +78,7 @@ WAITS static unsigned check_resource(struct check *check, struct slice arn)
         return ON_ALL;
     bool of_objects = path.size && memchr(path.data, '/', path.size);
     struct slice bucket = slice_cut(&path, '/');
-    bool wild = bucket.size && has_wildcard(bucket);
+    bool wild = has_wildcard(bucket);
     if (!wild && lacks_bucket(check, bucket))
         report(check, "UnknownBucket", bucket);
     if (of_objects)

@@ -10,7 +10,8 @@ WAITS static void last_use__is_a_time_under_the_hash_of_the_key(struct ks *f)
 {
     json_t *uses;
 
-    assert_int_equal(control_put(f->control, SLICE("key-use/p1/u1/" HASH_OF_ABC), SLICE("1800000000"), NULL), 0);
+    assert_int_equal(control_put(f->control, SLICE("key-use/p1/u1/" HASH_OF_ABC), SLICE("1800000000"), NULL),
+                     0);
     assert_int_equal(key_uses_read(f->identity, "p1", "u1", &uses), 0);
     assert_int_equal(key_use_of(uses, "abc"), 1800000000);
     json_decref(uses);

@@ -65,7 +65,8 @@ def key_for_a_folder(site):
     s3.put_bucket_encryption(Bucket='reports', ServerSideEncryptionConfiguration={'Rules': [
         {'ApplyServerSideEncryptionByDefault': {'SSEAlgorithm': 'aws:kms', 'KMSMasterKeyID': kms_key}}]})
     browser.open('iam')
-    create(browser, '@iam.create', name='inbox', usual='upload and delete', buckets=['reports'], folder='s3://reports/in*/* ')
+    create(browser, '@iam.create', name='inbox', usual='upload and delete', buckets=['reports'],
+           folder='s3://reports/in*/* ')
     browser.open('iam-keys')
     browser.press('@accessKeys.create')
     browser.fill(keyName=label, name='robot', policies=['AmazonS3FullAccess'])
@@ -302,7 +303,8 @@ def team_by_command(site):
         site.until('the first user', lambda: site.api.named('identity', '/users', 'pupil0'))
         running.send_signal(signal.SIGINT)
     check(running.returncode == 1 and traces_of_teams(site) == before)
-    made = json.loads(run(0, '--json', '--user', 'Default/' + member[0], '--new-user', '\ufeffeve; fay', '--new-user', 'eve'))
+    made = json.loads(run(0, '--json', '--user', 'Default/' + member[0],
+                          '--new-user', '\ufeffeve; fay', '--new-user', 'eve'))
     check(list(made['passwords']) == ['eve', 'fay'], made)
     check_team(site, name, made['passwords'], member)
     run(1)

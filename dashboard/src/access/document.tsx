@@ -48,7 +48,7 @@ export function unpasted(text: string): string {
         .replace(/[“”„]/g, '"')
     const isJson = (candidate: string) => {
         try {
-            return !!JSON.parse(candidate)
+            return !!(JSON.parse(candidate) as unknown)
         } catch {
             return false
         }
