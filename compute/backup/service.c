@@ -73,6 +73,42 @@ uint64_t recovery_generation(const struct recovery *recovery)
            targets_generation(recovery->targets);
 }
 
+/* A project may delete what it likes, so the operator hears of a deleted source only when a run fails. */
+static enum schedule_state state_for_operator(const struct recovery *recovery, const Rs__RecoverySchedule *s,
+                                              const char **ret_why)
+{
+    enum schedule_state state = schedule_state(recovery, s, ret_why);
+
+    if (state == SCHEDULE_FAILED && s->fail_reason[0] == '\0' && schedule_source_name(recovery, s) == NULL)
+        return SCHEDULE_OK;
+    return state;
+}
+
+/* Only the schedule's points know the name of a deleted source. */
+static const char *last_source_name(const struct recovery *recovery, const Rs__RecoverySchedule *s)
+{
+    const char *name = schedule_source_name(recovery, s);
+
+    if (name && name[0])
+        return name;
+    MIRROR_EACH_BY(r, &recovery->rest.mirror, POINT, "schedule_id", s->id)
+        if (POINT_OF(r)->source_name[0])
+            return POINT_OF(r)->source_name;
+    return s->source_id;
+}
+
+static json_t *describe_trouble(const struct recovery *recovery, const Rs__RecoverySchedule *s, bool late,
+                                const char *why)
+{
+    struct identity_project project;
+
+    if (identity_project(recovery->rest.identity, slice_str(s->project_id), &project))
+        project.name = s->project_id;
+    return json_sprintf("%s schedule %s%s(%s) of %s '%s' in project '%s' %s: %s", s->method, s->name,
+                        s->name[0] ? " " : "", s->id, s->source_type, last_source_name(recovery, s),
+                        project.name, late ? "is late" : "failed", why);
+}
+
 json_t *recovery_troubles(const struct recovery *recovery)
 {
     uint32_t shown[SCHEDULE_LATE + 1] = {0};
@@ -83,13 +119,11 @@ json_t *recovery_troubles(const struct recovery *recovery)
     for (const struct mirror_record *r = recovery->rest.mirror.first[SCHEDULE]; r; r = r->after) {
         const Rs__RecoverySchedule *s = SCHEDULE_OF(r);
         const char *why;
-        enum schedule_state state = schedule_state(recovery, s, &why);
+        enum schedule_state state = state_for_operator(recovery, s, &why);
 
         if (state < SCHEDULE_FAILED || shown[state]++ >= TROUBLES_SHOWN)
             continue;
-        json_t *cause =
-            json_sprintf("%s schedule %s of %s %s in project %s %s: %s", s->method, s->id, s->source_type,
-                         s->source_id, s->project_id, state == SCHEDULE_LATE ? "is late" : "failed", why);
+        json_t *cause = describe_trouble(recovery, s, state == SCHEDULE_LATE, why);
         json_array_append_new(troubles,
                               json_pack("{s:b, s:s, s:s, s:o}", "late", state == SCHEDULE_LATE,
                                         "subject_kind", "schedule", "subject_id", s->id, "cause", cause));
@@ -103,7 +137,7 @@ static void look_at_schedules(struct recovery *recovery)
     const char *why;
 
     for (const struct mirror_record *r = recovery->rest.mirror.first[SCHEDULE]; r; r = r->after)
-        count[schedule_state(recovery, SCHEDULE_OF(r), &why)]++;
+        count[state_for_operator(recovery, SCHEDULE_OF(r), &why)]++;
     gauge_set(schedules_failed, count[SCHEDULE_FAILED]);
     gauge_set(schedules_late, count[SCHEDULE_LATE]);
     if (agent_works(recovery->schedules))

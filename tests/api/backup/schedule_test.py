@@ -107,10 +107,18 @@ def test_points(site):
         schedule = '/backup-schedules/' + made['id']
         check((made['status'], made['source_name']) == ('ok', 'ledger'))
         check('ledger' in command(api, 'schedule', 'list'))
+        command(api, 'schedule', 'run', made['id'])
+        until('the run is noted', lambda: not api.ok(200, 'GET', schedule)['schedule']['running_point_id'])
         site.volumes.delete('/volumes/' + doomed)
         now = api.ok(200, 'GET', schedule)['schedule']
         check((now['status'], now['source_name']) == ('failed', None) and 'volume was deleted' in now['fail_reason'])
+        check(made['id'] not in site.findings().get('schedule_failed', ''))
+        command(api, 'schedule', 'run', made['id'], status=1)
+        until('health names it',
+              lambda: f"n ({made['id']}) of volume 'ledger'" in site.findings().get('schedule_failed', ''))
         api.ok(204, 'DELETE', schedule)
+        for left in points(api):
+            command(api, 'backup', 'delete', left['id'])
     with report.test('a schedule does not follow its volume into another project'):
         given = site.volumes.volume(name='ledger')['id']
         made = answer(api, 'schedule', 'create', '--volume', given, '--name', 'n', '--every', '1w', '--keep-last', '1')
@@ -176,7 +184,7 @@ def test_schedule(site, volume):
             until('the run before is noted', lambda: not state()['running_point_id'])
             check('SnapshotLimitExceeded' in command(site.api, 'schedule', 'run', schedule['id'], status=1))
         check('SnapshotLimitExceeded' in reaches(site.api, path, 'failed')['fail_reason'])
-        check(schedule['id'] in site.findings()['schedule_failed'])
+        check(f"({schedule['id']}) of volume 'data' in project 'demo'" in site.findings()['schedule_failed'])
         settles(0, 30)
     with report.test('after the clock is set back it goes on, and retention keeps the new points'):
         site.quota(snapshots=10)
