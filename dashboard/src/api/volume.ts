@@ -23,6 +23,7 @@ export interface Backup extends Stored {
     is_incremental: boolean
     has_dependent_backups: boolean
     'ringstack:target'?: string
+    'ringstack:own_disk'?: boolean // Of a server's own disk or an image, so volume_id names no volume.
     'ringstack:verifying'?: boolean
     'ringstack:verified_at'?: string
 }

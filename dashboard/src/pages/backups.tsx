@@ -163,7 +163,7 @@ export function Backups() {
                             b.volume ? (
                                 <a href={link('volumes', b.volume_id)}>{nameOf(b.volume)}</a>
                             ) : (
-                                t('deletedThing')
+                                t(b['ringstack:own_disk'] ? 'backupOfOwnDisk' : 'deletedThing')
                             ),
                     },
                     { word: 'size', value: b => b.size, show: b => gib(b.size), right: true, minor: true },

@@ -55,6 +55,8 @@ json_t *backup_json(struct rest_call *call, const Rs__CinderBackup *backup, bool
         json_object_set_new(object, "ringstack:verified_at", rest_time(backup->verified_at));
     if (!brief && shows_checks(call, backup) && backup_checked_at(backup))
         json_object_set_new(object, "ringstack:checked_at", rest_time(backup_checked_at(backup)));
+    if (!brief && shows_checks(call, backup) && backup->own_disk)
+        json_object_set_new(object, "ringstack:own_disk", json_true());
     if (!brief && backup->keep_until)
         json_object_set_new(object, "ringstack:keep_until", rest_time(backup->keep_until));
     if (!brief && backup->lock_failure[0])

@@ -18,7 +18,7 @@
 
 enum {
     TRIES_MAX = 20,                /* About a quarter of an hour. */
-    BRIEF_TRIES_MAX = 4,           /* A few seconds: after a target's refusal, and for a verification. */
+    BRIEF_TRIES_MAX = 4,           /* A few seconds: after a target's or a quota's refusal, and for a verification. */
     OUTAGE_S = 24 * 3600,          /* Without progress at a target, */
     TROUBLE_S = 15 * 60,           /* and with a sealed backup in the cluster. */
     SAY_MS = 3000                  /* Between notes of the progress. */
@@ -552,7 +552,7 @@ static bool is_worth_retrying(const struct backup_job *j, const Rs__CinderBackup
     if (!cinder_may_pass(rc) || rc == -ENODEV)
         return false;
     if (now->job)
-        return tries < TRIES_MAX;
+        return tries < (rc == -EDQUOT ? BRIEF_TRIES_MAX : TRIES_MAX);
     if (rc == -E_FORBIDDEN || rc == -E_SYNTAX || rc == -E_TOO_NEW || now->work == RS__CINDER_BACKUP_JOB__BACKUP_VERIFY)
         return tries < BRIEF_TRIES_MAX;
     int64_t failing_us = now->failing_since ? env_wall(j->cinder->options.env) / NS_PER_US - now->failing_since : 0;

@@ -127,6 +127,12 @@ def test_requests(cloud, admin, demo):
     fault(demo.ok(413, 'POST', '/backups', {'backup': {'volume_id': other['id']}}), 'overLimit', 'VolumeBackupSizeExceedsAvailableQuota')
     check(demo.until('/volumes/' + other['id'], 'available'))
     admin.ok(200, 'DELETE', '/os-quota-sets/' + demo.project)
+    account, as_admin = '/v1/AUTH_' + demo.project, {'X-Auth-Token': admin.token}
+    check(cloud.client().raw('POST', account, None, {**as_admin, 'X-Account-Meta-Quota-Bytes': '1'})[0] == 204)
+    unfit = backup(demo, other, wait='error')
+    check('exceeds the quota' in unfit['fail_reason'] and demo.until('/volumes/' + other['id'], 'available'), unfit)
+    demo.delete('/backups/' + unfit['id'])
+    check(cloud.client().raw('POST', account, None, {**as_admin, 'X-Remove-Account-Meta-Quota-Bytes': 'x'})[0] == 204)
     demo.ok(202, 'DELETE', '/volumes/%s?cascade=true' % v['id'])
     demo.delete('/volumes/' + made['id'])
     demo.delete('/volumes/' + other['id'])
