@@ -1,4 +1,5 @@
 /* proxy/aws/handle.c - from a POST to the operation that answers: body, service, signature, operation. */
+#include <fnmatch.h>
 #include <strings.h>
 
 #include "base/counter.h"
@@ -156,16 +157,34 @@ static int resolve_accounts(struct aws_call *c)
     return 0;
 }
 
-/* For the activity log. */
+/* A field counts only for the operations that read it, so that a stray one cannot mislead the activity log. */
+struct logged_field {
+    const char *name, *operations;   /* A pattern for fnmatch(). */
+};
+
+static const char *first_logged(struct aws_call *c, const struct logged_field *fields)
+{
+    for (; fields->name; fields++)
+        if (aws_field(c, fields->name).size && fnmatch(fields->operations, c->op->name, FNM_EXTMATCH) == 0)
+            return arena_str(c->arena, aws_field(c, fields->name));
+    return NULL;
+}
+
+/* For the activity log. A change to a part of the subject has the name "SUBJECT: PART". */
 static void note_subject(struct aws_call *c)
 {
-    static const char *const names[] = { "UserName", "RoleName", "GroupName", "PolicyName", "PolicyArn" };
-    size_t                   i = 0;
+    static const struct logged_field subjects[] = {
+        { "UserName", "*@(User|AccessKey|LoginProfile)*" }, { "RoleName", "*Role*" }, { "GroupName", "*Group*" },
+        { "PolicyName", "CreatePolicy" }, { "PolicyArn", "*Policy*" }, { "Url", "Create*Provider" },
+        { "OpenIDConnectProviderArn", "*Provider*" }, { 0 },
+    };
+    static const struct logged_field parts[] = {
+        { "GroupName", "*User*Group" }, { "PolicyName", "@(Put|Delete)?*Policy" }, { "PolicyArn", "@(Attach|Detach)*" },
+        { "PermissionsBoundary", "Put*Boundary" }, { "AccessKeyId", "@(Update|Delete)AccessKey" }, { 0 },
+    };
+    const char *id = first_logged(c, subjects), *part = first_logged(c, parts);
 
-    while (i < sizeof names / sizeof names[0] && !aws_field(c, names[i]).size)
-        i++;
-    if (i < sizeof names / sizeof names[0])
-        http_subject_set(c->rq, (struct http_subject) { .id = arena_str(c->arena, aws_field(c, names[i])) });
+    http_subject_set(c->rq, (struct http_subject) { .id = id, .name = id && part ? arena_printf(c->arena, "%s: %s", id, part) : part });
 }
 
 WAITS static int serve(struct aws_call *c)

@@ -46,7 +46,10 @@ function translations(): string[][] {
         ...wordsOf('event'),
         ...[...verbSynonyms].map(([stored, verb]) => [stored, verbText(verb)]),
         ...[...nounSynonyms].map(([stored, noun]) => [longestPart(stored), t(`the.${noun}`)]),
-        ...[...irregular].map(([stored, [verb, noun]]) => [stored, `${verbText(verb)} ${t(`the.${noun}`)}`]),
+        ...[...irregular].map(([stored, [verb, noun]]) => [
+            stored.toLowerCase(),
+            `${verbText(verb)} ${t(`the.${noun}`)}`,
+        ]),
         ...[...switches].map(([stored, verbs]) => [stored, verbs.map(verbText).join(' ')]),
         ...Object.keys(results).map(result => [result, resultOf({ result })]),
         ...checkNames.map(name => [name, titleOf(name)]),

@@ -58,26 +58,36 @@ function nameOf(e: Entry): string {
     return e.subject ?? detailOf(e, namingOptionOf(e)) ?? ''
 }
 
+const withoutArn = (text: string): string => text.replace(/^arn:[^/]*\//, '')
+
+// IAM's entries have the name "SUBJECT: PART" (proxy/aws/handle.c). A key without a user is the caller's own.
+function namesOf(e: Entry): { name: string; part: string } {
+    if (e.service !== 'iam') return { name: nameOf(e), part: '' }
+    if (!e.subject) return { name: e.action.endsWith('AccessKey') ? userOf(e) : '', part: withoutArn(e.name ?? '') }
+    return { name: withoutArn(e.subject), part: withoutArn(e.name?.slice(`${e.subject}: `.length) ?? '') }
+}
+
+const userOf = (e: Entry): string => e.user ?? (e.user_id ? short(e.user_id) : t('activity.somebody'))
+
 function deedOf(e: Entry): string {
     const form = e.result === 'ok' || e.result === 'accepted' ? 'did' : 'didNot'
     if (e.kind === 'login') return t(`${form}.login`)
-    const name = nameOf(e)
+    const { name, part } = namesOf(e)
     const parsed = parse(actionOf(e))
     if (!parsed)
         return t(`${form}.run`, { what: t('activity.otherAction', { action: partsOf(actionOf(e)).join(' '), name }) })
     const [verb, noun] = parsed
     const word = 'the.' + (nounSynonyms.get(noun) ?? noun)
-    const what = isWord(word) ? t(word, { name }) : t('activity.otherThing', { kind: noun.replaceAll('_', ' '), name })
+    const what = isWord(word)
+        ? t(word, { name, part })
+        : t('activity.otherThing', { kind: noun.replaceAll('_', ' '), name })
     return t(`${form}.${switchVerbOf(e) ?? verb}`, { what })
 }
 
 function mainClause(e: Entry): string {
     const event = 'event.' + e.action
     if (e.kind === 'health') return titleOf(e.action)
-    if (e.kind !== 'cluster') {
-        const user = e.user ?? (e.user_id ? short(e.user_id) : t('activity.somebody'))
-        return t('activity.byUser', { user, deed: deedOf(e) })
-    }
+    if (e.kind !== 'cluster') return t('activity.byUser', { user: userOf(e), deed: deedOf(e) })
     if (e.step) return t('activity.byCloud', { deed: deedOf(e) })
     if (isWord(event)) return t(event, { name: nameOf(e) })
     return t('activity.otherEvent', { event: partsOf(e.action).join(' '), name: nameOf(e) })

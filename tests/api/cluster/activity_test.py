@@ -10,7 +10,7 @@ import urllib.error
 import urllib.parse
 from pathlib import Path
 
-from testkit import cinder, s3_client
+from testkit import aws, cinder, s3_client
 from testkit.cloud import PASSWORD, Cloud, Report, check, until
 from testkit.keystone import demo_password, keystone, password_auth, request
 from testkit.lab import on
@@ -169,6 +169,16 @@ def test_logins(cloud, admin):
         check(found(admin, 'create_user')[0]['name'] == 'newcomer' and found(admin, 'alerts/set refused'))
         text = ''.join(path.read_text() for path in Path(cloud.data, 'activity').iterdir())
         check(not any(secret in text for secret in (SECRET, PASSWORD, admin.token)))
+    with report.test('activity: an IAM change names its group or policy, and no stray field'):
+        keys, policy = s3_client.clients(cloud)[0].keys, 'arn:aws:iam::aws:policy/AmazonS3FullAccess'
+        iam = aws.service(cloud, 'iam', keys['access'], keys['secret'])
+        iam.create_user(UserName='bob')
+        iam.create_group(GroupName='staff')
+        iam.meta.events.register('before-call.iam', lambda params, **_: params['body'].update(UserName='bob'))
+        iam.add_user_to_group(UserName='bob', GroupName='staff')
+        iam.attach_group_policy(GroupName='staff', PolicyArn=policy)
+        entries = until('both are logged', lambda: found(admin, 'AttachGroupPolicy')) + found(admin, 'AddUserToGroup')
+        check([(e['subject'], e['name']) for e in entries] == [('staff', 'staff: ' + policy), ('bob', 'bob: staff')])
     with report.test('activity: pages meet, and bad searches are refused'):
         whole, first = found(admin, 'change'), api(admin, '/cluster/activity', find='change', limit=3)
         check(first['entries'] + found(admin, 'change', marker=first['next']) == whole and len(whole) > 3)
