@@ -11,13 +11,14 @@ import type { User } from '../src/api/identity'
 import { errorOf, url } from '../src/base/api'
 import { bytes, instant } from '../src/base/format'
 import { swiftPath } from '../src/base/path'
+import { explainReason } from '../src/base/refusal'
 import { shellQuote } from '../src/base/save'
 import { withoutZeros } from '../src/base/sparse'
 import { speak } from '../src/base/words'
 import { pathsOf } from '../src/objects/archive'
 import { timeLeft, toleranceText } from '../src/operator/cluster'
 import { csvCell } from '../src/operator/usage'
-import { settled } from '../src/pages/server-clone'
+import { settled } from '../src/pages/settled'
 import { place, Topology } from '../src/pages/topology'
 
 test('errors say the sentence of each service', () => {
@@ -34,6 +35,27 @@ test('errors say the sentence of each service', () => {
     ]
     for (const [body, text] of forms) assert.equal(errorOf(500, body, 'req-1').message, text)
     assert.equal(errorOf(500, '', 'req-1').request, 'req-1')
+})
+
+test('a quota is named in the language of the user, also without its header', () => {
+    const forms: [string, string][] = [
+        ['Quota exceeded for instances: Requested 1, but already used 2 of 2 instances', '“Servers” is too small: 2 of 2 in use, and 1 more needed.'],
+        ["SnapshotLimitExceeded: Maximum number of snapshots allowed (0) exceeded for quota 'snapshots'.", '“Snapshots” is too small for this.'],
+        ["VolumeLimitExceeded: Maximum number of volumes allowed (2) exceeded for quota 'volumes'.", '“Volumes” is too small for this.'],
+        ['VolumeSizeExceedsAvailableQuota: Requested volume or snapshot exceeds allowed gigabytes quota. Requested 8G, quota is 3G and 2G has been consumed.', '2 of 3 in use, and 8 more'],
+        ['The upload exceeds the quota of the bucket or the project.', "of the project's objects” is too small for this."],
+        ['Image quota exceeded.', '“Images” is too small for this.'],
+        ["Retrying: The upload exceeds the project's quota.", '“Object storage” is too small for this.'],
+    ]
+    for (const [said, text] of forms) {
+        speak('ko')
+        assert.doesNotMatch(explainReason(said), /[a-z]{3}/)
+        speak('en')
+        assert.ok(explainReason(said).includes(text) && explainReason(said).endsWith('a higher quota.'), explainReason(said))
+        assert.equal(errorOf(413, said, '').message, explainReason(said))
+    }
+    assert.deepEqual(['the volume is gone', null].map(explainReason), ['the volume is gone', ''])
+    assert.match(errorOf(413, '', '', 'name=image_size_total&used=2049&limit=1&needed=0').message, /already exceeded: 2,049 in use, and the limit is 1\./)
 })
 
 test('names stay text in a shell and in a spreadsheet', () => {
@@ -59,7 +81,16 @@ test('every name reaches Swift unchanged after the browser has parsed its URL', 
 })
 
 const entryOf = (fields: Partial<Entry>): Entry => ({ id: '', time: '', kind: 'change', action: '', result: 'ok', user: 'demo', name: 'wiki', ...fields })
+const ofIam = (action: string, subject?: string, name?: string): Partial<Entry> => ({ service: 'iam', action, subject, name })
 const sentences: [Partial<Entry>, string][] = [
+    [ofIam('AddUserToGroup', 'bob', 'bob: staff'), 'demo added the user bob to the group staff'],
+    [ofIam('AttachGroupPolicy', 'staff', 'staff: arn:aws:iam::aws:policy/Full'), 'demo attached the policy Full to the group staff'],
+    [ofIam('DetachRolePolicy', 'ci'), 'demo detached the policy from the role ci'],
+    [ofIam('DeleteGroupPolicy', 'staff', 'staff: logs'), 'demo deleted the policy logs of the group staff'],
+    [ofIam('CreateAccessKey', 'bob'), 'demo created the access key of the user bob'],
+    [ofIam('DeleteAccessKey', undefined, 'AK7'), 'demo deleted the access key AK7 of the user demo'],
+    [ofIam('DeleteUserPermissionsBoundary', 'bob'), 'demo deleted the permissions boundary of the user bob'],
+    [ofIam('SetDefaultPolicyVersion', 'arn:aws:iam::1:policy/logs'), 'demo changed the default version of the policy logs'],
     [{ action: 'volume:delete', result: 'accepted' }, 'demo deleted the volume wiki'],
     [{ action: 'delete_floatingip', result: 'refused' }, 'demo could not delete the floating IP wiki'],
     [{ action: 'os_compute_api:os-remote-consoles' }, 'demo opened the console of the server wiki'],
@@ -192,9 +223,9 @@ test('names in a ZIP file stay apart on any file system', () => {
 test('the wait for a clone outlasts a failed poll, and ends at a refusal or Cancel', async context => {
     const statuses = [503, 200, 404, 200]
     context.mock.method(globalThis, 'fetch', async () => new Response('{"point": {"status": "ready"}}', { status: statuses.shift() }))
-    assert.deepEqual(await settled('/p', 'point', 'creating'), { status: 'ready' })
-    await assert.rejects(settled('/p', 'point', 'creating'), { status: 404 })
-    await assert.rejects(settled('/p', 'point', 'creating', AbortSignal.abort()), { name: 'AbortError' })
+    assert.deepEqual(await settled('compute', '/p', 'point', 'clone.slow'), { status: 'ready' })
+    await assert.rejects(settled('compute', '/p', 'point', 'clone.slow'), { status: 404 })
+    await assert.rejects(settled('compute', '/p', 'point', 'clone.slow', AbortSignal.abort()), { name: 'AbortError' })
 })
 
 test('the reset of a second factor leaves other options of the user alone', async context => {

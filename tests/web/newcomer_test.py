@@ -11,9 +11,9 @@ def search(site):
     network = site.api.call('POST', 'network', '/networks', {'network': {'name': 'hay'}})['network']
     site.api.call('POST', 'network', '/subnets', {'subnet': {
         'name': 'stack', 'network_id': network['id'], 'cidr': '10.77.3.0/24', 'ip_version': 4}})
-    Container(site, 'needles')
+    Container(site, 'needles').put('cafe\u0301', b'')
     browser.open('search')
-    for text, title in ('10.77.3.', 'stack'), (volume['id'], name), ('NEEDLES', 'needles'):
+    for text, title in ('10.77.3.', 'stack'), (volume['id'], name), ('caf\u00e9', 'cafe\u0301'), ('NEEDLES', 'needles'):
         browser.write(browser.find('[data-find]'), text)
         browser.row(title)
         browser.sees('1 of ')

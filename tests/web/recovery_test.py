@@ -85,7 +85,7 @@ def schedules(site):
     quota = '/os-quota-sets/' + site.api.project
     site.api.call('PUT', 'volume', quota, {'quota_set': {'snapshots': 0}})
     browser.act(name, '@schedules.run')
-    browser.row_says(name, 'SnapshotLimitExceeded')
+    browser.row_says(name, 'The quota “Snapshots” is too small')
     browser.audit('schedules')
     site.api.call('PUT', 'volume', quota, {'quota_set': {'snapshots': 10}})
     browser.act(name, '@schedules.run')

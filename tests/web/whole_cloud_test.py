@@ -1,5 +1,6 @@
 #!/usr/bin/env tests/python
 """The pages about the whole cloud: all projects, protection, jobs, and the activity log's sentences."""
+from browser import NARROW, WIDE
 from harness import Api, awkward, check, main
 from tenant import confirm_key, create, do, follow
 from testkit.fake_s3 import KEYS, FakeS3
@@ -22,13 +23,17 @@ def new_point(api, volume, **fields):
     return api.call('POST', 'compute', '/recovery-points', body)['recovery_point']['id']
 
 
-def new_server(site, api, name):
-    """It finds no host, so no guest boots."""
+def new_image(site, api):
     image = '/images/' + api.call('POST', 'image', '/images', {'disk_format': 'raw', 'container_format': 'bare'})['id']
     api.call('PUT', 'image', image + '/file', bytes(512), {'Content-Type': 'application/octet-stream'})
     site.until('the image', lambda: api.get('image', image)['status'] == 'active')
+    return image.split('/')[2]
+
+
+def new_server(site, api, name):
+    """It finds no host, so no guest boots."""
     flavor = api.get('compute', '/flavors')['flavors'][0]['id']
-    server = {'name': name, 'imageRef': image.split('/')[2], 'flavorRef': flavor, 'networks': 'none'}
+    server = {'name': name, 'imageRef': new_image(site, api), 'flavorRef': flavor, 'networks': 'none'}
     api.call('POST', 'compute', '/servers', {'server': server})
 
 
@@ -48,7 +53,8 @@ def all_projects(site):
     point = '/recovery-points/' + new_point(demo, new_volume(site, demo, name), name='nightly')
     site.until('the point', lambda: demo.get('compute', point)['recovery_point']['status'] == 'available')
     site.until('its end in the log', lambda: demo.get('project', '/activity?find=recovery_point.done')['entries'])
-    demo.call('PUT', 'object-store', f'/v1/AUTH_{demo.project}/letters')
+    for bucket in 'letters', 'w' * 63:
+        demo.call('PUT', 'object-store', f'/v1/AUTH_{demo.project}/{bucket}')
     new_server(site, demo, 'web-1')
     browser.open('recovery-points')
     follow(browser, 'All projects')
@@ -60,6 +66,12 @@ def all_projects(site):
     browser.sees('demo\tVolume backup')
     check(not browser.js('return document.querySelector("main .trouble")'), browser.text())
     browser.audit('all-projects')
+    check(browser.js('const box = document.querySelector(".rows"); return box.scrollWidth <= box.clientWidth'))
+    browser.resize(NARROW)
+    try:
+        browser.row_says('letters', 'letters\nBucket')
+    finally:
+        browser.resize(WIDE)
     find(browser, 'demo bucket')
     browser.gone(name)
 
@@ -153,6 +165,7 @@ def protection(site):
 
     new_target(site, 'far')
     new_volume(site, demo_of(site), 'bare')
+    image = new_image(site, site.api)
     browser.open('protection')
     browser.sees('Nothing is protected')
     browser.press('@protection.start')
@@ -162,6 +175,9 @@ def protection(site):
     browser.row_says('admin', '4 weekly')
     browser.row_says('demo', 'Not protected')
     browser.audit('protection')
+    site.until("the image's backup", lambda: site.api.named('volume', '/backups', 'image ' + image))
+    browser.open('backups')
+    browser.row_says('image ' + image, 'server or image')
     site.until('the finding', lambda: 'unprotected' in str(site.api.get('cluster', '/health')))
     browser.open('cluster')
     browser.click('Protection', '.findings a')

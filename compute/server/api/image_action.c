@@ -4,6 +4,7 @@
  * is run again finds the one it made. */
 #include "compute/server/life/life.h"
 #include "compute/server/server.h"
+#include "proxy/rest/over_quota.h"
 
 static int add(struct rest_call *call, struct rest_pairs *pairs, const char *name, const char *value)
 {
@@ -39,6 +40,16 @@ static const char *policy_of(struct rest_call *call, const Rs__NovaDisk *root)
     return life_policy(nova_of(call))->name;
 }
 
+static int refuse_for_quota(struct rest_call *call, const char *project)
+{
+    static const char quota[] = "image_count_total";
+    int64_t           used, mib;
+
+    glance_usage(nova_of(call)->options.glance, project, &used, &mib);
+    rest_over_quota(call, quota, used, identity_limit(call->rest->identity, "glance", project, quota), 1);
+    return rest_fail(call, 403, "Quota exceeded, too many images.");
+}
+
 WAITS static int make_image(struct rest_call *call, enum server_act act, const char *backup_type, int64_t kept)
 {
     const struct cinder_images *images = glance_images(nova_of(call)->options.glance);
@@ -58,7 +69,7 @@ WAITS static int make_image(struct rest_call *call, enum server_act act, const c
     if (act == ACT_BACKUP && root->volume_id[0])
         return rest_fail(call, 400, "Backup is not supported for volume-backed instances.");
     if (call->state == NULL && !images->room(images->ctx, s->project_id))
-        return rest_fail(call, 403, "Quota exceeded, too many images.");
+        return refuse_for_quota(call, s->project_id);
     const struct cinder_upload upload = { .id = id, .project = s->project_id, .name = rest_text(call, "name"), .container_format = "bare", .visibility = "private",
                                           .policy = policy_of(call, root), .min_disk = root->size, .properties = properties };
     s->job_image = rest_str(call, id);

@@ -4,6 +4,7 @@ import type { Job } from '../api/activity'
 import { call, get } from '../api/client'
 import { bytes, number } from '../base/format'
 import { useLive } from '../base/live'
+import { explainReason } from '../base/refusal'
 import { isAdmin, mayChange } from '../base/session'
 import { known, t, type Word } from '../base/words'
 import { change } from '../operator/cluster'
@@ -97,7 +98,12 @@ const kindColumn: Column<Job> = {
     value: job => (kinds[job.action] ? t(kinds[job.action].word) : job.action),
     minor: true,
 }
-const reasonColumn: Column<Job> = { word: 'jobs.reason', value: job => job.reason, wide: true, minor: true }
+const reasonColumn: Column<Job> = {
+    word: 'jobs.reason',
+    value: job => explainReason(job.reason),
+    wide: true,
+    minor: true,
+}
 
 export function Jobs() {
     const live = useLive(

@@ -11,10 +11,11 @@ import { enter, projects, session } from '../base/session'
 import { known, t, type Word } from '../base/words'
 import type { Health } from '../operator/cluster'
 import { addressesOf, listBuckets, type Listed, LISTS, ownerOf, type Thing } from '../pages/findable'
+import { withBeneath, wrapping } from '../pages/narrow'
 import { kindWords } from '../pages/recovery'
 import { perform, Trouble } from '../ui/notices'
 import { Head, State, Tabs } from '../ui/parts'
-import { Table } from '../ui/table'
+import { type Column, Table } from '../ui/table'
 import { projectNames } from './identity'
 import { accountOf } from './quota-sets'
 
@@ -197,6 +198,8 @@ async function openInProject({ owner, project, page }: Row) {
 }
 
 const nameOf = (row: Row): string => row.name || row.id
+const kindColumn: Column<Row> = { word: 'kind', value: row => row.kind, minor: true }
+const timeColumn: Column<Row> = { word: 'created', value: row => row.time, show: row => when(row.time), minor: true }
 
 function Resources({ tab, id }: { tab: string; id?: string }) {
     const loadingNames = useMemo(() => projectNames(), [])
@@ -227,18 +230,18 @@ function Resources({ tab, id }: { tab: string; id?: string }) {
                     { id: '@everywhere.open', word: 'everywhere.open', go: row => perform(() => openInProject(row)) },
                 ]}
                 columns={[
-                    { word: 'name', value: nameOf, wide: true },
-                    { word: 'project', value: row => row.project },
-                    { word: 'kind', value: row => row.kind, minor: true },
+                    withBeneath(wrapping<Row>({ word: 'name', value: nameOf, wide: true }), kindColumn, timeColumn),
+                    wrapping<Row>({ word: 'project', value: row => row.project }),
+                    wrapping(kindColumn),
                     {
                         word: 'state',
                         value: row => known('state', row.status),
                         show: row => <State state={row.status} />,
                         minor: true,
                     },
-                    { word: 'everywhere.place', value: row => row.place, minor: true },
+                    wrapping<Row>({ word: 'everywhere.place', value: row => row.place, minor: true }),
                     { word: 'size', value: row => row.bytes, show: row => bytes(row.bytes), right: true, minor: true },
-                    { word: 'created', value: row => row.time, show: row => when(row.time), minor: true },
+                    timeColumn,
                 ]}
             />
         </>

@@ -40,3 +40,6 @@ export function ago(text: string | null | undefined): string {
 }
 
 export const short = (id: string): string => id.length > 12 ? id.slice(0, 8) : id
+
+// For finding: neither case counts, nor whether letters are decomposed, as macOS stores them.
+export const folded = (text: string): string => text.normalize().toLowerCase()

@@ -20,6 +20,22 @@ const KINDS: [RegExp, Word][] = [
     [/^413 .*quota/i, 'refusal.someQuota'],
 ]
 
+// The services' sentences for a quota. A job keeps only its sentence, and some refusals have no header.
+const QUOTA_SENTENCES: [RegExp, string?][] = [
+    [/Quota exceeded for (?<name>\S+): requested (?<needed>\d+), but already used (?<used>\d+) of (?<limit>\d+)/i],
+    [/Quota exceeded for (?<name>\S+): the project has/],
+    [/Quota exceeded for resources: \['(?<name>\w+)'/],
+    [/LimitExceeded: .* for quota '(?<name>[^']+)'/],
+    [/BackupLimitExceeded/, 'backups'],
+    [/VolumeBackupSizeExceedsAvailableQuota/, 'backup_gigabytes'],
+    [/allowed (?<name>\S+) quota\. Requested (?<needed>\d+)G, quota is (?<limit>\d+)G and (?<used>\d+)G/],
+    [/Quota exceeded, too many images|Image quota exceeded/, 'image_count_total'],
+    [/exceeds the project's quota/, 'project_bytes'],
+    [/exceeds the bucket's quota of \d+ bytes/, 'bucket_bytes'],
+    [/exceeds the bucket's quota of \d+ objects/, 'bucket_objects'],
+    [/exceeds the quota of the bucket or the project/, 'either_bytes'],
+]
+
 export function noteName(thing: unknown) {
     const { id, name } = (thing ?? {}) as { id?: unknown; name?: unknown }
     if (typeof id !== 'string' || typeof name !== 'string' || !name) return
@@ -43,26 +59,32 @@ function sentence(text: string): string {
         )
     let found = (/<p>([\s\S]*?)<\/p>/.exec(text)?.[1] ?? text).replace(/<[^>]*>/g, ' ')
     try {
-        found = look(JSON.parse(text)).replaceAll('<br />', ' ')
+        found = look(JSON.parse(text) as unknown).replaceAll('<br />', ' ')
     } catch {
         /* Not JSON: a page, or a line of text. */
     }
     return found.replace(/\s+/g, ' ').trim().slice(0, 500)
 }
 
-function explainQuota(header: string): string {
-    const quota = new URLSearchParams(header),
-        name = quota.get('name') ?? ''
+function quotaWord(quota: URLSearchParams): Word {
+    if (!quota.has('used')) return 'refusal.namedQuota'
+    if (!quota.has('needed')) return 'refusal.objectQuota'
+    return quota.get('needed') === '0' ? 'refusal.exceededQuota' : 'refusal.quota'
+}
+
+function explainQuota(quota: URLSearchParams): string {
+    const name = quota.get('name') ?? ''
     const words: Record<string, Word> = Object.assign(
         {
             bucket_bytes: 'refusal.bucketBytes',
             bucket_objects: 'refusal.bucketObjects',
+            either_bytes: 'refusal.eitherBytes',
             project_bytes: 'objectStorage',
         },
         ...Object.values(QUOTA_WORDS),
     )
     const amount = (field: string) => (name.endsWith('_bytes') ? bytes : number)(Number(quota.get(field)))
-    const facts = t(quota.has('needed') ? 'refusal.quota' : 'refusal.objectQuota', {
+    const facts = t(quotaWord(quota), {
         name: Object.hasOwn(words, name) ? t(words[name]) : name,
         used: amount('used'),
         limit: amount('limit'),
@@ -72,10 +94,23 @@ function explainQuota(header: string): string {
     return `${facts} ${t(isAdmin() ? 'refusal.raise' : 'refusal.askAdmin')}`
 }
 
+function explainQuotaSentence(said: string): string | undefined {
+    for (const [pattern, name = ''] of QUOTA_SENTENCES) {
+        const found = pattern.exec(said)
+        if (found) return explainQuota(new URLSearchParams({ name, ...found.groups }))
+    }
+    return undefined
+}
+
+// Why a job failed or waits. Only a quota is reworded.
+export const explainReason = (reason?: string | null): string => explainQuotaSentence(reason ?? '') ?? reason ?? ''
+
 export function explainRefusal(status: number, text: string, quota?: string | null): string {
-    if (quota) return explainQuota(quota)
+    if (quota) return explainQuota(new URLSearchParams(quota))
     const said = sentence(text)
     if (!said) return t('answeredStatus', { status })
+    const ofQuota = explainQuotaSentence(said)
+    if (ofQuota) return ofQuota
     const [, word = 'refusal.other'] = KINDS.find(([pattern]) => pattern.test(`${status} ${said}`)) ?? []
     return t(word, { reason: said.replace(ID, id => (names.has(id) ? `“${names.get(id)}”` : id)) })
 }

@@ -1,7 +1,7 @@
 // The rows of a folder: paged by the server where it can do that, and else scanned, with a note on what was covered.
 import type { ComponentChildren } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
-import { number, when } from '../base/format'
+import { folded, number, when } from '../base/format'
 import { lastChange } from '../base/live'
 import { type Order, type Paged, usePaged } from '../base/paged'
 import { t, type Word } from '../base/words'
@@ -15,8 +15,6 @@ const SCAN_FIRST = 10000,
     SCAN_MORE = 100000 // Names that are read unasked, and for each click.
 const TYPING_MS = 200
 const COLUMNS: SortKey[] = ['name', 'bytes', 'modified']
-
-const folded = (text: string): string => text.normalize().toLowerCase()
 
 function coverageWord({ complete, isBelow }: Scan): Word {
     if (complete) return 'scan.complete'

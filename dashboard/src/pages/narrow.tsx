@@ -15,3 +15,9 @@ export const withBeneath = <T,>(column: Column<T>, ...others: Column<T>[]): Colu
         </>
     ),
 })
+
+// The column, with its text on several lines rather than making the table wider than the page.
+export const wrapping = <T,>(column: Column<T>): Column<T> => ({
+    ...column,
+    show: row => <span class="wraps">{(column.show ?? column.value)(row)}</span>,
+})

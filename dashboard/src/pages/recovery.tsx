@@ -5,6 +5,7 @@ import type { AnyBackup, RecoveryPoint, Restore, Saved } from '../api/recovery'
 import { bytes, when } from '../base/format'
 import { useLive } from '../base/live'
 import type { ActionId } from '../base/page'
+import { explainReason } from '../base/refusal'
 import { go, link } from '../base/route'
 import { has } from '../base/session'
 import { t, type Word } from '../base/words'
@@ -71,7 +72,7 @@ export const outcomeColumn: Column<{ status: string; fail_reason: string | null 
     value: x => x.status,
     show: x => (
         <span class="sentence" title={x.fail_reason ?? undefined}>
-            <State state={x.status} /> {x.fail_reason}
+            <State state={x.status} /> {explainReason(x.fail_reason)}
         </span>
     ),
 }

@@ -2,6 +2,7 @@
 import { call } from '../api/client'
 import type { Server } from '../api/compute'
 import type { RecoveryPoint, Restore } from '../api/recovery'
+import { explainReason } from '../base/refusal'
 import { go } from '../base/route'
 import { uninterrupted } from '../base/steps'
 import { t } from '../base/words'
@@ -20,13 +21,13 @@ async function restoreFrom(pointId: string, values: Values, progress: (share: nu
         'clone.slow',
         signal,
     )
-    if (point.status !== 'available') throw new Error(point.fail_reason ?? point.status)
+    if (point.status !== 'available') throw new Error(explainReason(point.fail_reason ?? point.status))
     const begun = await call<{ restore: Restore }>('compute', 'POST', '/restores', {
         restore: { recovery_point_id: pointId, ...restoreOptions(values) },
     })
     progress(2 / 3)
     const restore = await settled<Restore>('compute', '/restores/' + begun.restore.id, 'restore', 'clone.slow')
-    if (restore.status !== 'completed') throw new Error(restore.fail_reason ?? restore.status)
+    if (restore.status !== 'completed') throw new Error(explainReason(restore.fail_reason ?? restore.status))
     return restore
 }
 

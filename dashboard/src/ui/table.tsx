@@ -3,6 +3,7 @@
 import type { ComponentChildren } from 'preact'
 import { useContext, useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { ApiError } from '../base/api'
+import { folded } from '../base/format'
 import { type Live } from '../base/live'
 import type { ActionId } from '../base/page'
 import type { Pager } from '../base/paged'
@@ -79,9 +80,9 @@ export function Table<T>({ name, live, id, title, columns, actions = [], href, e
 
     const rows = useMemo(() => {
         if (pager) return live.data ?? []
-        const words = find.toLowerCase().split(/\s+/).filter(Boolean)
+        const words = folded(find).split(/\s+/).filter(Boolean)
         const found = (live.data ?? []).filter(row => {
-            const text = () => (id(row) + ' ' + columns.map(c => c.value(row)).join(' ')).toLowerCase()
+            const text = () => folded(id(row) + ' ' + columns.map(c => c.value(row)).join(' '))
             return !words.length || words.every(w => text().includes(w))
         })
         const value = columns[order[0]]?.value ?? columns[0].value

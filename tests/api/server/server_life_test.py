@@ -6,6 +6,7 @@ import select
 
 from testkit import guest_vm, images
 from testkit.cloud import Cloud, Report, check, until
+from testkit.keystone import keystone
 from testkit.server_lab import SLOW_S, ServerLab, missing
 
 report = Report()
@@ -37,6 +38,12 @@ def test_life(lab):
         shot = lab.api.headers['Location'].rsplit('/', 1)[1]
         until('the image is not active', lambda: lab.api.ok(200, 'GET', '//v2/images/' + shot, service='image')['status'] == 'active', 60)
         lab.reach(server, 'ACTIVE')
+        glance = keystone(lab.cloud, 'GET', '/services?name=glance', None, lab.api.token)[0]['services'][0]['id']
+        limits = {'registered_limits': [{'service_id': glance, 'resource_name': 'image_count_total', 'default_limit': 1}]}
+        limit = keystone(lab.cloud, 'POST', '/registered_limits', limits, lab.api.token)[0]['registered_limits'][0]['id']
+        lab.api.ok(403, 'POST', '/servers/%s/action' % server, {'createImage': {'name': 'too many'}})
+        check(lab.api.headers['X-Ringstack-Quota'] == 'name=image_count_total&used=2&limit=1&needed=1', dict(lab.api.headers))
+        keystone(lab.cloud, 'PATCH', '/registered_limits/' + limit, {'registered_limit': {'default_limit': -1}}, lab.api.token)
         other = lab.create(imageRef=shot, networks='none')
         lab.reach(other, 'ACTIVE')
         lab.delete(other)
