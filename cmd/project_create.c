@@ -118,7 +118,19 @@ static void note_undo(struct team *t, enum service service, struct api_request r
         json_pack("[i, s, s, s?, s]", service, request.method, request.path, request.header, what));
 }
 
-/* The signals are blocked, so that they end the command only between two steps. */
+/* Signals end the command only between two steps. An ignored signal, as under nohup, would stay pending if blocked. */
+static void block_signals(void)
+{
+    sigset_t ending;
+    struct sigaction action;
+
+    sigemptyset(&ending);
+    for (const int *number = (const int[]){SIGINT, SIGTERM, SIGHUP, SIGPIPE, 0}; *number; number++)
+        if (sigaction(*number, NULL, &action) == 0 && action.sa_handler != SIG_IGN)
+            sigaddset(&ending, *number);
+    pthread_sigmask(SIG_BLOCK, &ending, NULL);
+}
+
 static bool is_interrupted(struct team *t)
 {
     sigset_t pending;
@@ -413,17 +425,13 @@ static void print_team(const struct team *t, bool json)
 static int run(struct team *t, const struct cli_command *command, bool json)
 {
     int status = read_limits(t, command);
-    sigset_t ending;
 
     if (status == 0)
         status = read_names(t, command);
     if (status)
         return status;
     t->api = api_client_open("identity", "/v3", &t->err);
-    sigemptyset(&ending);
-    for (const int *number = (const int[]){SIGINT, SIGTERM, SIGHUP, SIGPIPE, 0}; *number; number++)
-        sigaddset(&ending, *number);
-    pthread_sigmask(SIG_BLOCK, &ending, NULL);
+    block_signals();
     if (t->api && build(t)) {
         print_team(t, json);
         if (fflush(stdout) == 0 && !ferror(stdout))

@@ -299,9 +299,13 @@ def team_by_command(site):
     command = [PROGRAM, 'project', 'create', name, '--domain', 'default', '--new-user']
     with open('/dev/full', 'w') as full:
         check(subprocess.run([*command, 'eve'], env=openrc, stdout=full, check=False).returncode == 1)
-    with subprocess.Popen([*command, ','.join(f'pupil{n}' for n in range(500))], env=openrc) as running:
+    pupils = ','.join(f'pupil{n}' for n in range(500))
+    with subprocess.Popen(['nohup', *command, pupils], env=openrc, stdout=subprocess.DEVNULL) as running:
         site.until('the first user', lambda: site.api.named('identity', '/users', 'pupil0'))
-        running.send_signal(signal.SIGINT)
+        running.send_signal(signal.SIGHUP)
+        seen = len(site.api.get('identity', '/users')['users'])
+        site.until('more users under nohup', lambda: site.api.named('identity', '/users', f'pupil{seen + 2}'))
+        running.terminate()
     check(running.returncode == 1 and traces_of_teams(site) == before)
     made = json.loads(run(0, '--json', '--user', 'Default/' + member[0],
                           '--new-user', '\ufeffeve; fay', '--new-user', 'eve'))
