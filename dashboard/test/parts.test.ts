@@ -14,6 +14,7 @@ import { swiftPath } from '../src/base/path'
 import { explainReason } from '../src/base/refusal'
 import { shellQuote } from '../src/base/save'
 import { withoutZeros } from '../src/base/sparse'
+import { undoable } from '../src/base/steps'
 import { speak } from '../src/base/words'
 import { pathsOf } from '../src/objects/archive'
 import { timeLeft, toleranceText } from '../src/operator/cluster'
@@ -236,4 +237,10 @@ test('the reset of a second factor leaves other options of the user alone', asyn
     })
     await resetSecondFactor({ id: 'u', options: { multi_factor_auth_self_service: true } } as User)
     assert.deepEqual(JSON.parse(sent).user.options, { multi_factor_auth_enabled: null, multi_factor_auth_rules: null })
+})
+
+test('cancelled work tells what it could not take back', async () => {
+    const cancelled = async () => AbortSignal.abort().throwIfAborted()
+    await assert.rejects(undoable(cancelled, async () => {}), { name: 'AbortError' })
+    await assert.rejects(undoable(cancelled, () => Promise.reject(new Error('It stays.'))), { name: 'Error', message: /It stays/ })
 })

@@ -5,7 +5,7 @@ cd "$(dirname "$0")/../.." || exit 1
 out=build/dashboard/test.mjs
 globals="const nothing = { getItem: () => null, setItem() {}, removeItem() {} };
 globalThis.sessionStorage = globalThis.localStorage = nothing; globalThis.location = { hash: '', origin: '' };
-globalThis.addEventListener = () => {}; globalThis.document = { documentElement: { dataset: {} } };
+globalThis.addEventListener = globalThis.removeEventListener = () => {}; globalThis.document = { documentElement: { dataset: {} } };
 if (!globalThis.navigator) globalThis.navigator = { language: 'en' };"
 node dashboard/node_modules/esbuild/bin/esbuild dashboard/test/parts.test.ts --bundle --platform=node --format=esm --jsx=automatic \
     --jsx-import-source=preact --loader:.css=empty --external:@novnc/novnc --log-level=warning --banner:js="$globals" --outfile="$out" || exit 1

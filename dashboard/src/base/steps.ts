@@ -47,8 +47,10 @@ export function undoable<T>(work: (step: Step) => Promise<T>, ...undos: (() => P
             const failures: Error[] = []
             const until = Date.now() + UNDO_PATIENCE_MS
             for (const undo of undos) await persist(undo, until).catch((failure: Error) => failures.push(failure))
-            if (failures.length && !(error instanceof DOMException))
-                error.message += ' ' + t('undoFailed', { reason: failures[0].message })
+            if (!failures.length) throw error
+            const left = t('undoFailed', { reason: failures[0].message })
+            if (error instanceof DOMException) throw new Error(left) // Nobody is told of a mere cancellation.
+            error.message += ' ' + left
             throw error
         }),
     )
