@@ -33,9 +33,9 @@ def root_clients(site):
     return service(site.cloud, 'iam', *s3.keys), s3
 
 
-def refuse(browser, request):
+def refuse(browser, request, action='(?!List)'):
     """Sends the form, whose change of this number is refused. IAM also reads by POST."""
-    reads = "!/Action=(?!List)/.test(options?.body)"
+    reads = f'!/Action={action}/.test(options?.body)'
     browser.js(REFUSE_CHANGE.replace("(options?.method ?? 'GET') === 'GET'", reads), request)
     browser.send()
     browser.sees(f'Change {request} is refused.')
@@ -209,6 +209,8 @@ def policy_editor(site):
     browser.sees('neither Allow nor Deny. See statement 1')
     browser.find('dialog [type=submit]:disabled')
     browser.fill(policy=text.replace('s3:*', 's3:PutObject'))
+    refuse(browser, 1, 'CreatePolicyVersion')
+    check(iam.get_policy_version(PolicyArn=arn, VersionId='v1'), 'a refused edit has cost the oldest version')
     browser.submit()
     check('s3:PutObject' in str(iam.get_policy_version(PolicyArn=arn, VersionId='v6')))
     browser.act('written', '@iam.attach')
@@ -221,6 +223,7 @@ def policy_editor(site):
     check(browser.offered('written') == {'@iam.view'} and '@iam.create' not in browser.offered())
     browser.act('written', '@iam.view')
     browser.sees('Attached to: User: bob')
+    browser.sees('s3:PutObject')
     browser.dismiss()
     browser.open('iam-users')
     check(not browser.offered('bob') and '@iamHolders.create' not in browser.offered())
