@@ -12,7 +12,7 @@
 
 enum { STATEMENTS_SHOWN = 20 };
 
-/* Their values are those of the asker's request, and the key's own requests may have others. */
+/* These condition keys get their values from the asker's request. The key's own requests may have others. */
 static const char *const request_keys[] = {
     "aws:SourceIp",    "aws:SecureTransport", "aws:UserAgent",   "aws:Referer",
     "aws:CurrentTime", "aws:EpochTime",       "s3:authType",     "s3:signature",
@@ -282,7 +282,7 @@ int s3_explain_access(struct s3_call *c)
 
     if (!e)
         return -ENOMEM;
-    /* Such a user can read all of the project's IAM policies anyway. */
+    /* The answer quotes IAM policies, so only a user who can read all of them may ask. */
     if (!c->who || by_policies(c->who) || c->who->session || c->who->delegated || c->who->limited ||
         !identity_may(c->s3->identity, c->who, "iam:read"))
         return s3_error(c, S3_ACCESS_DENIED);
