@@ -551,6 +551,7 @@ WAITS int rocks_view(struct kv *kv, kv_viewer viewer, void *arg)
     struct view_job job = { .view.scan = scan_view, .rocks = (struct rocks *)kv, .viewer = viewer, .arg = arg };
     int             rc = rocks_work(job.rocks, view_work, &job);
 
+    rocks_announce_skipped(job.rocks);
     return rc ? rc : job.rc;
 }
 

@@ -45,6 +45,7 @@ struct skipped {
     uint64_t steps, longest;
     uint8_t from[KV_KEY_MAX + 1], to[KV_KEY_MAX + 1]; /* Of the longest. */
     size_t from_size, to_size;
+    struct waitq *compactor; /* On the loop; may be NULL. */
 };
 
 struct rocks {
@@ -109,12 +110,13 @@ int rocks_deleted_visit(const struct rocks *r, int (*visit)(void *arg, struct sl
 void rocks_deleted_rewritten(struct rocks *r); /* They are in the memtable of a new 'db'. */
 void rocks_deleted_free(struct rocks *r);
 
-/* --- Deleted keys in the way of scans (kv_rocks_skipped.c). On a worker. --- */
+/* --- Deleted keys in the way of scans (kv_rocks_skipped.c). --- */
 
-/* As rocks_iterate(), for a range that begins with many of them. */
+/* On a worker: as rocks_iterate(), for a range that begins with many of them. */
 rocksdb_iterator_t *rocks_iterate_past_deleted(struct rocks *r, rocksdb_readoptions_t *options,
                                                struct slice from, struct slice to, bool reverse);
-void rocks_compact_skipped(struct rocks *r, uint64_t free_bytes);
+/* On the loop, after a scan: wakes the compactor if a compaction is due. */
+void rocks_announce_skipped(struct rocks *r);
 
 /* --- Damaged tables (kv_rocks_repair.c). On a worker, except for the first. --- */
 

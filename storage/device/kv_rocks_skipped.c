@@ -3,6 +3,7 @@
  * RocksDB drops them only in a compaction, which a queue that is listed after every deletion would wait long for.
  * Once scans have spent as much on them as a compaction costs, their range gets one. */
 #include "base/counter.h"
+#include "storage/device/kv_rocks.h"
 #include "storage/device/kv_rocks_private.h"
 
 COUNTER(kv_skipped_steps, "Steps that scans took over long runs of deleted keys.");
@@ -53,20 +54,36 @@ rocksdb_iterator_t *rocks_iterate_past_deleted(struct rocks *r, rocksdb_readopti
     return it;
 }
 
-void rocks_compact_skipped(struct rocks *r, uint64_t free_bytes)
+static bool is_due(struct rocks *r)
 {
+    pthread_mutex_lock(&r->skipped.lock);
+    bool due = r->skipped.steps >= r->file_bytes / BYTES_PER_STEP;
+    pthread_mutex_unlock(&r->skipped.lock);
+    return due;
+}
+
+void kv_rocks_set_compactor(struct kv *kv, struct waitq *compactor)
+{
+    if (kv->backend == &kv_rocks)
+        ((struct rocks *)kv)->skipped.compactor = compactor;
+}
+
+void rocks_announce_skipped(struct rocks *r)
+{
+    if (r->skipped.compactor && is_due(r))
+        waitq_wake_one(r->skipped.compactor);
+}
+
+static void compact_work(void *arg)
+{
+    struct rocks *r = arg;
     struct skipped *s = &r->skipped;
     uint8_t from[KV_KEY_MAX + 1], to[KV_KEY_MAX + 1];
 
     pthread_mutex_lock(&s->lock);
-    bool due = s->steps >= r->file_bytes / BYTES_PER_STEP && free_bytes >= ROOM_FILES * r->file_bytes;
     size_t from_size = copy_key(from, slice_of(s->from, s->from_size));
     size_t to_size = copy_key(to, slice_of(s->to, s->to_size));
-    if (due)
-        s->steps = s->longest = 0;
     pthread_mutex_unlock(&s->lock);
-    if (!due)
-        return;
     counter_inc(kv_skipped_compactions);
     rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
     rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0);
@@ -75,4 +92,19 @@ void rocks_compact_skipped(struct rocks *r, uint64_t free_bytes)
     rocksdb_compact_range_opt(r->db, options, (const char *)from, from_size,
                               to_size ? (const char *)to : NULL, to_size);
     rocksdb_compactoptions_destroy(options);
+    rocks_protect(r, PROTECT_STEP_BYTES);
+}
+
+WAITS void kv_rocks_compact_skipped(struct kv *kv, uint64_t free_bytes)
+{
+    struct rocks *r = (struct rocks *)kv;
+
+    if (kv->backend != &kv_rocks || !is_due(r))
+        return;
+    if (free_bytes >= ROOM_FILES * r->file_bytes)
+        rocks_work(r, compact_work, r); /* An error shows in the next write. */
+    /* The steps during the compaction were over the keys that it has dropped. */
+    pthread_mutex_lock(&r->skipped.lock);
+    r->skipped.steps = r->skipped.longest = 0;
+    pthread_mutex_unlock(&r->skipped.lock);
 }

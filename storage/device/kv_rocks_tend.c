@@ -188,7 +188,6 @@ static void step(struct rocks *r, bool urgent, uint64_t free_bytes, int64_t shru
     gather_flushes(r, emptying);
     if (emptying) /* A step would copy values that are about to be deleted. */
         return;
-    rocks_compact_skipped(r, free_bytes);
     uint64_t files = worth_a_step(r, &usage, urgent) ? files_of_step(r, &usage, free_bytes) : 0;
     if (files == 0)
         return;

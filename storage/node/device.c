@@ -37,7 +37,7 @@ struct device_private {
     char           identity[IDENTITY_BYTES_MAX];   /* What device.id must say. */
     uint32_t       repaired_sectors;               /* Of the index, as far as they count as errors. */
     bool           closing;
-    struct waitq   close_q;
+    struct waitq   close_q, compactor_q;
     struct wait_group tasks;
 };
 
@@ -284,6 +284,18 @@ WAITS static void find_damaged_values(struct device *device)
             return;
 }
 
+/* False: the drive closes or has failed. Listings are slow until deleted keys are compacted, so that does not wait. */
+WAITS static bool compact_skipped_until(struct device *device, int64_t until)
+{
+    while (watched(device) && waitq_wait(&private(device)->compactor_q, until) == 0) {
+        if (watched(device) && device->state == DEVICE_IN_SERVICE)
+            kv_rocks_compact_skipped(device->kv, device->free_bytes);
+        if (env_now(device->env) >= until)
+            break;
+    }
+    return watched(device);
+}
+
 /* Small objects live in the index, which does not free all of their space by itself. */
 WAITS static void reclaim_task(void *arg)
 {
@@ -292,11 +304,10 @@ WAITS static void reclaim_task(void *arg)
 
     task_set_flow((struct flow) { .flow_class = FLOW_BACKGROUND });
     kv_warm(device->kv, budget_page_cache());
-    while (watched(device)) {
-        int64_t until = env_now(device->env) + BLOB_TICK_MS * NS_PER_MS + rest;
+    kv_rocks_set_compactor(device->kv, &private(device)->compactor_q);
+    while (compact_skipped_until(device, env_now(device->env) + BLOB_TICK_MS * NS_PER_MS + rest)) {
+        int64_t began = env_now(device->env);
 
-        if (waitq_wait(&private(device)->close_q, until) != -ETIMEDOUT)
-            continue;
         task_set_job(FLOW_JOB_COMPACTION, device_space_short(device) ? FLOW_BULK : FLOW_BACKGROUND);
         progress_begin(device->env, "compaction", "the index of drive %u", device->id);
         bool damaged = device->state == DEVICE_IN_SERVICE &&
@@ -304,7 +315,7 @@ WAITS static void reclaim_task(void *arg)
         progress_end(0, NULL, 0);   /* An error shows in the next write. */
         if (damaged)
             find_damaged_values(device);
-        rest = env_now(device->env) - until + (damaged ? RESTORE_WAIT_S * NS_PER_S : 0);
+        rest = env_now(device->env) - began + (damaged ? RESTORE_WAIT_S * NS_PER_S : 0);
     }
     wait_group_done(&private(device)->tasks);
 }
@@ -455,6 +466,7 @@ WAITS struct device *device_close(struct device *device)
     p = private(device);
     p->closing = true;
     waitq_wake_all(&p->close_q);
+    waitq_wake_all(&p->compactor_q);
     kv_stop(device->kv);
     wait_group_wait_shielded(&p->tasks);
     device->disk_log = disk_log_free(device->disk_log);

@@ -2,7 +2,7 @@
 #include "tests/lib/test.h"
 
 #include "base/counter.h"
-#include "storage/device/kv.h"
+#include "storage/device/kv_rocks.h"
 #include "tests/lib/crash_copy.h"
 #include "tests/storage/env_posix.h"
 
@@ -322,16 +322,26 @@ static bool count_visit(void *count, struct slice key, struct slice value)
     return true;
 }
 
-/* The first and the last key stay. */
+static void await_waking(void *compactor)
+{
+    assert_int_equal(waitq_wait(compactor, TASK_FOREVER), 0);
+}
+
+/* The first and the last key stay. The compaction is asked for only once a scan has woken the compactor. */
 static void skipped_task(void *arg)
 {
     enum { KEYS = 2000, SCANS_MAX = 200 };
     struct world *w = arg;
+    struct waitq  compactor = { 0 };
     char          key[16];
 
     setup(w);
     kv_close(w->kv);
     assert_int_equal(kv_open(&kv_rocks, &w->t->env, w->path, &(struct kv_options) { .write_buffer_bytes = 512 * 1024 }, &w->kv, NULL), 0);
+    kv_rocks_set_compactor(w->kv, &compactor);
+    assert_int_equal(env_spawn(&w->t->env, "compactor", await_waking, &compactor), 0);
+    assert_int_equal(task_yield(), 0);
+    assert_non_null(compactor.first);
     for (int i = 0; i < KEYS; i++) {
         snprintf(key, sizeof key, "%04d", i);
         assert_int_equal(kv_batch_put(w->batch, slice_str(key), SLICE("v")), 0);
@@ -351,7 +361,8 @@ static void skipped_task(void *arg)
         else
             assert_int_equal(steps, 0);
         assert_int_equal(count, 2);
-        assert_int_equal(kv_reclaim(w->kv, false, UINT32_MAX), 0);
+        if (!compactor.first)
+            kv_rocks_compact_skipped(w->kv, UINT32_MAX);
         assert_true(scans > 10 || counter_value("kv_skipped_compactions") == before);
     }
     assert_int_equal(counter_value("kv_skipped_compactions"), before + 1);   /* Afterwards nothing is skipped. */
