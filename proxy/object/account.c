@@ -139,7 +139,16 @@ void quota_forget(struct object_service *s, struct slice account)
     service_changed(s, XXH3_64bits(account.data, account.size));
 }
 
-int account_room(struct object_service *s, struct slice account, int64_t deadline, uint64_t *ret_room,
+uint64_t quota_room(uint64_t quota, uint64_t used, uint64_t counted)
+{
+    uint64_t others = used > counted ? used - counted : 0;
+
+    if (quota == UINT64_MAX)
+        return UINT64_MAX;
+    return others < quota ? quota - others : 0;
+}
+
+int account_room(struct object_service *s, struct slice account, uint64_t counted, int64_t deadline, uint64_t *ret_room,
                  struct error *err)
 {
     uint64_t           hash = XXH3_64bits(account.data, account.size);
@@ -176,7 +185,7 @@ int account_room(struct object_service *s, struct slice account, int64_t deadlin
     quota = slot->bytes;
     rc = account_sum(s, account, ACCOUNT_BYTES, 0, deadline, &used, err);
     if (rc == 0)
-        *ret_room = used.bytes < quota ? quota - used.bytes : 0;
+        *ret_room = quota_room(quota, used.bytes, counted);
     return rc;
 }
 

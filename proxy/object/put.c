@@ -37,8 +37,8 @@ enum { BUFFER_MIN = 4096 };
 
 /* --- Quotas. --- */
 
-WAITS int put_quota(struct object_service *s, struct container *c, uint64_t announced, int64_t deadline,
-                    uint64_t *ret_room, struct error *err)
+WAITS int put_own_quota(struct object_service *s, struct container *c, uint64_t announced, uint64_t counted, int64_t deadline,
+                        uint64_t *ret_room, struct error *err)
 {
     struct shard_stats stats;
     uint64_t           room;
@@ -46,7 +46,7 @@ WAITS int put_quota(struct object_service *s, struct container *c, uint64_t anno
     *ret_room = UINT64_MAX;
     if (c->quota_bytes == QUOTA_WAIVED)
         return 0;
-    int rc = account_room(s, c->account, deadline, &room, err);
+    int rc = account_room(s, c->account, counted, deadline, &room, err);
     if (rc)
         return rc;
     if (c->quota_bytes != UINT64_MAX || c->quota_count != UINT64_MAX) {
@@ -55,16 +55,24 @@ WAITS int put_quota(struct object_service *s, struct container *c, uint64_t anno
             return rc;
         if (stats.count >= c->quota_count)
             return error_set(err, -EDQUOT, "The upload exceeds the bucket's quota of %llu objects.", (unsigned long long)c->quota_count);
-        uint64_t left = stats.bytes < c->quota_bytes ? c->quota_bytes - stats.bytes : 0;
-        if (c->quota_bytes != UINT64_MAX && announced != UINT64_MAX && announced > left)
+        uint64_t left = quota_room(c->quota_bytes, stats.bytes, counted);
+        if (announced != UINT64_MAX && announced > left)
             return error_set(err, -EDQUOT, "The upload exceeds the bucket's quota of %llu bytes.", (unsigned long long)c->quota_bytes);
-        if (c->quota_bytes != UINT64_MAX && left < room)
+        if (left < room)
             room = left;
     }
     if (announced != UINT64_MAX && announced > room)
         return error_set(err, -EDQUOT, "The upload exceeds the project's quota.");
     *ret_room = room;
     return 0;
+}
+
+WAITS int put_quota(struct object_service *s, struct container *c, uint64_t announced, uint64_t counted, int64_t deadline,
+                    uint64_t *ret_room, struct error *err)
+{
+    int rc = put_own_quota(s, c, announced, counted, deadline, ret_room, err);
+
+    return rc ? rc : segments_check_quota(s, c, announced, counted, deadline, ret_room, err);
 }
 
 /* --- Receiving. --- */
@@ -113,9 +121,7 @@ WAITS int put_begin(struct object_service *s, struct container *c, struct slice 
     hasher_init(&put->hasher, &s->md5);
     rc = held_container(s, c->shard.id, c->policy, c->shard.config, &put->held, err);
     if (rc == 0)
-        rc = put_quota(s, c, size, deadline, &put->room, err);
-    if (rc == 0)
-        rc = segments_check_quota(s, c, size, deadline, &put->room, err);
+        rc = put_quota(s, c, size, 0, deadline, &put->room, err);
     if (rc) {
         object_put_free(put);
         return rc;
@@ -474,8 +480,7 @@ WAITS static int check_new_rules(struct object_put *put, struct container *c, in
         return error_set(err, -E_UNAVAILABLE, "the container's default encryption changed during the upload");
     if (c->quota_bytes >= old->quota_bytes && c->quota_count >= old->quota_count)
         return 0;
-    int rc = put_quota(put->service, c, put->size, deadline, &room, err);
-    return rc ? rc : segments_check_quota(put->service, c, put->size, deadline, &room, err);
+    return put_quota(put->service, c, put->size, 0, deadline, &room, err);
 }
 
 void put_describe_bytes(const struct object_put *put, Rs__RowValue *value, Rs__ObjectMeta *meta)

@@ -47,9 +47,13 @@ struct object_put {
 /* As container_stats(), by shard_stats(): a write's quota waits for no repair. */
 WAITS int container_stats_quick(struct object_service *s, struct container *c, int64_t deadline, struct shard_stats *ret_stats,
                                 struct error *err);
-/* Bytes that quotas leave. -EDQUOT: the announced ones (UINT64_MAX: unknown) are more. */
-WAITS int put_quota(struct object_service *s, struct container *c, uint64_t announced, int64_t deadline,
+/* Bytes that quotas leave. -EDQUOT: the announced ones (UINT64_MAX: unknown) are more.
+ * 'counted': bytes of the same upload that are stored already. */
+WAITS int put_quota(struct object_service *s, struct container *c, uint64_t announced, uint64_t counted, int64_t deadline,
                     uint64_t *ret_room, struct error *err);
+/* The same without the quota that a container shares with its segments. */
+WAITS int put_own_quota(struct object_service *s, struct container *c, uint64_t announced, uint64_t counted, int64_t deadline,
+                        uint64_t *ret_room, struct error *err);
 /* Sets all that describes the bytes of a put that has ended. */
 void put_describe_bytes(const struct object_put *put, Rs__RowValue *value, Rs__ObjectMeta *meta);
 /* Gives the put the first 'size' bytes of a body that is open, and ends it. */

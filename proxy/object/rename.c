@@ -4,7 +4,6 @@
 #include "base/progress.h"
 #include "proxy/object/manifest.h"
 #include "proxy/object/put_private.h"
-#include "proxy/object/segments.h"
 #include "proxy/object/upload.h"
 #include "storage/blob/blob_lifetime.h"
 
@@ -258,6 +257,5 @@ int container_check_room(struct object_service *service, struct container *conta
     uint64_t room = 0;
 
     only_bytes.quota_count = UINT64_MAX;
-    int rc = put_quota(service, &only_bytes, bytes, deadline, &room, err);
-    return rc ? rc : segments_check_quota(service, container, bytes, deadline, &room, err);
+    return put_quota(service, &only_bytes, bytes, 0, deadline, &room, err);
 }

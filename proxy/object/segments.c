@@ -56,8 +56,8 @@ int segments_follow_encryption(struct object_service *service, struct slice acco
 }
 
 WAITS static int check_pair(struct object_service *service, struct container *owner,
-                            struct container *segments, uint64_t announced, int64_t deadline,
-                            uint64_t *io_room, struct error *err)
+                            struct container *segments, uint64_t announced, uint64_t counted,
+                            int64_t deadline, uint64_t *io_room, struct error *err)
 {
     struct shard_stats of_owner, of_segments;
 
@@ -69,8 +69,7 @@ WAITS static int check_pair(struct object_service *service, struct container *ow
         rc = container_stats_quick(service, segments, deadline, &of_segments, err);
     if (rc)
         return rc;
-    uint64_t used = of_owner.bytes + of_segments.bytes;
-    uint64_t left = used < owner->quota_bytes ? owner->quota_bytes - used : 0;
+    uint64_t left = quota_room(owner->quota_bytes, of_owner.bytes + of_segments.bytes, counted);
     if (announced != UINT64_MAX && announced > left)
         return error_set(err, -EDQUOT,
                          "The upload exceeds the bucket's quota of %llu bytes, which includes %.*s.",
@@ -80,7 +79,7 @@ WAITS static int check_pair(struct object_service *service, struct container *ow
 }
 
 int segments_check_quota(struct object_service *service, struct container *container, uint64_t announced,
-                         int64_t deadline, uint64_t *io_room, struct error *err)
+                         uint64_t counted, int64_t deadline, uint64_t *io_room, struct error *err)
 {
     uint8_t name[CONTAINER_NAME_MAX + sizeof SEGMENTS_SUFFIX];
     struct slice other_name = segments_owner(container->name);
@@ -96,7 +95,7 @@ int segments_check_quota(struct object_service *service, struct container *conta
     int rc = open_if_present(service, container->account, other_name, deadline, &other, err);
     if (rc == 0)
         rc = check_pair(service, is_owner ? container : other, is_owner ? other : container, announced,
-                        deadline, io_room, err);
+                        counted, deadline, io_room, err);
     container_unref(other);
     return rc;
 }

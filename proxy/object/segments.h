@@ -16,9 +16,9 @@ struct slice segments_owner(struct slice container);
 WAITS int segments_follow_encryption(struct object_service *service, struct slice account, struct slice name,
                                      int64_t deadline, struct error *err);
 
-/* Lowers '*io_room' to the bytes that the shared quota leaves. -EDQUOT: the announced bytes (UINT64_MAX: unknown) are
- * more. */
+/* The part of put_quota() for the shared quota: lowers '*io_room' to the bytes that it leaves. */
 WAITS int segments_check_quota(struct object_service *service, struct container *container,
-                               uint64_t announced, int64_t deadline, uint64_t *io_room, struct error *err);
+                               uint64_t announced, uint64_t counted, int64_t deadline, uint64_t *io_room,
+                               struct error *err);
 
 #endif

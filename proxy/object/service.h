@@ -192,8 +192,10 @@ void cache_clear(struct object_service *s);
 /* Statistics (stats.c). */
 void stats_dirty(struct object_service *s, struct container *container);
 void stats_clear(struct object_service *s);
-/* Bytes that the account may still store; UINT64_MAX: no quota. */
-WAITS int account_room(struct object_service *s, struct slice account, int64_t deadline, uint64_t *ret_room,
+/* What a quota leaves for an upload of which 'counted' bytes are among the used ones. UINT64_MAX: there is no quota. */
+uint64_t quota_room(uint64_t quota, uint64_t used, uint64_t counted);
+/* The same for the account's quota. */
+WAITS int account_room(struct object_service *s, struct slice account, uint64_t counted, int64_t deadline, uint64_t *ret_room,
                        struct error *err);
 void quota_forget(struct object_service *s, struct slice account);
 

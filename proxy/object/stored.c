@@ -224,7 +224,7 @@ WAITS static int write_bytes(struct placing *p, struct error *err)
 {
     uint64_t room;
     int rc = p->source.within_quota
-                 ? put_quota(p->service, &p->container, p->version->size, step_until(p), &room, err)
+                 ? put_own_quota(p->service, &p->container, p->version->size, 0, step_until(p), &room, err)
                  : 0;
 
     if (rc || p->version->parts == NULL)

@@ -20,7 +20,6 @@
 #include "proxy/object/checksum.h"
 #include "proxy/object/put_private.h"
 #include "proxy/object/replication.h"
-#include "proxy/object/segments.h"
 #include "proxy/object/upload.h"
 #include "storage/device/mutant.h"
 
@@ -63,7 +62,7 @@ struct completion {
     const struct complete_request  *request;
     uint32_t                        wrong;
     struct arena                    parts;      /* Of the table and what it comes from. */
-    bool                            prepared, decided;
+    bool                            prepared, decided, awaited_room;
     Rs__PartTable                   table;
     Rs__ObjectMeta                 *meta;       /* What the object will have. */
     struct slice                    packed;     /* The table; empty when it is a row of its own. */
@@ -203,20 +202,12 @@ static int checksum_of(struct completion *c, struct error *err)
     return 0;
 }
 
-/* 'counted': bytes of the parts that the container has already. */
-WAITS static int quota_of(struct completion *c, uint64_t counted, struct error *err)
-{
-    uint64_t room, size = c->meta->parts_size > counted ? c->meta->parts_size - counted : 0;
-    int      rc = put_quota(c->w->service, c->w->container, size, c->w->deadline, &room, err);
-
-    return rc ? rc : segments_check_quota(c->w->service, c->w->container, size, c->w->deadline, &room, err);
-}
-
 /* Everything about the object that does not depend on what it replaces. */
 WAITS static int prepare(struct completion *c, const struct upload_state *u, struct error *err)
 {
     struct slice     packed = record_pack(&c->parts, &u->upload->meta->base);
     struct gathering g = { .arena = &c->parts };
+    uint64_t         room;
     int              rc;
 
     c->meta = packed.data ? RECORD_UNPACK(&c->parts, rs__object_meta, packed) : NULL;
@@ -232,8 +223,8 @@ WAITS static int prepare(struct completion *c, const struct upload_state *u, str
         rc = etag_of(c, err);
     if (rc == 0)
         rc = checksum_of(c, err);
-    if (rc == 0)
-        rc = quota_of(c, u->row.value->size, err);
+    if (rc == 0)   /* Parts that were sent at the same time did not see each other. */
+        rc = put_quota(c->w->service, c->w->container, c->meta->parts_size, u->row.value->size, c->w->deadline, &room, err);
     if (rc == 0)
         rc = table_place(c->w->service, c->w->container->data_policy, &c->w->held.shard, c->id, c->w->name, &c->table,
                          c->w->deadline, &c->parts, c->meta, &c->packed, err);
@@ -535,6 +526,12 @@ WAITS static int prepare_settled(struct completion *c, const struct upload_state
         return 0;
     arena_reset(&c->parts);
     rc = prepare(c, u, err);
+    /* Another upload counts twice while it is completed. A client that is refused usually aborts its own. */
+    if (rc == -EDQUOT && !c->awaited_room) {
+        c->awaited_room = true;
+        rc = task_sleep(2 * STATS_DELAY_MS * NS_PER_MS);
+        return rc ? rc : -EAGAIN;
+    }
     if (rc != -EINVAL && rc != -E_LIMIT)
         return rc;
     look = row_read(w->service->options.rows, &w->held.shard, upload_name(w, c->id, &row), ROW_META, w->deadline, &w->arena, &now,

@@ -9,6 +9,8 @@
 #include "storage/row/row_fsm.h"
 #include "tests/proxy/object/upload_fixture.h"
 
+#include <stdio.h>
+
 enum { PART = 200 * 1024, LAST = 777 };
 
 static uint32_t parts_there(struct upload *u)
@@ -321,6 +323,54 @@ static void set_quota(struct object_cluster *f, struct container **c, const char
     *c = object_cluster_open(f, name);
 }
 
+/* As after parts that were in flight together: each passed its check, and all of them are over the quota. */
+static void over_quota(struct object_cluster *f)
+{
+    struct container *c = object_cluster_container(f, "box", VERSIONING_OFF);
+    struct upload     u;
+    char              exact[24];
+
+    begin(f, c, "o", 0, false, &u);
+    body(&u, 5);
+    snprintf(exact, sizeof exact, "%d", 2 * PART + LAST - 1);
+    set_quota(f, &c, "box", exact);
+    u.c = c;
+    assert_int_equal(complete(&u), -EDQUOT);
+    /* The upload is kept, and a part that is left out needs no room. */
+    u.count--;
+    snprintf(exact, sizeof exact, "%d", 2 * PART);
+    set_quota(f, &c, "box", exact);
+    u.c = c;
+    assert_int_equal(complete(&u), 0);
+    assert_int_equal(object_cluster_bytes(f, c), 2 * PART);
+    container_unref(c);
+}
+
+static void abort_soon(void *upload)
+{
+    assert_int_equal(task_sleep(STATS_DELAY_MS * NS_PER_MS / 10), 0);
+    assert_int_equal(abort_upload(upload), 0);
+    ((struct upload *)upload)->count = 0;
+}
+
+static void briefly_over_quota(struct object_cluster *f)
+{
+    struct container *c = object_cluster_container(f, "box", VERSIONING_OFF);
+    struct upload     u, other;
+
+    begin(f, c, "o", 0, false, &u);
+    begin(f, c, "p", 0, false, &other);
+    body(&u, 5);
+    body(&other, 6);
+    set_quota(f, &c, "box", "500000");
+    u.c = other.c = c;
+    assert_int_equal(env_spawn(f->rows->env, "abort", abort_soon, &other), 0);
+    assert_int_equal(complete(&u), 0);
+    while (other.count)
+        assert_int_equal(task_sleep(NS_PER_MS), 0);
+    container_unref(c);
+}
+
 static void open_bytes(struct object_cluster *f)
 {
     struct container *c = object_cluster_container(f, "box", VERSIONING_OFF);
@@ -562,6 +612,8 @@ int main(void)
         TEST_CASE("complete__refuses_wrong_parts_and_conditions", .on_objects = wrong),
         TEST_CASE("abort__frees_the_parts", .on_objects = aborted),
         TEST_CASE("upload__counts_into_its_container_and_quota", .on_objects = open_bytes),
+        TEST_CASE("complete__is_refused_when_its_parts_exceed_the_quota", .on_objects = over_quota),
+        TEST_CASE("complete__waits_for_bytes_that_count_only_briefly", .on_objects = briefly_over_quota),
         TEST_CASE("complete__in_a_versioned_container_makes_a_version", .on_objects = versions),
         TEST_CASE("complete__of_many_parts_keeps_the_table_apart", .on_objects = many),
         TEST_CASE("complete__that_died_is_finished_by_the_next", .on_objects = half_done_plain),
