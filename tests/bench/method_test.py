@@ -352,6 +352,9 @@ def test_large_bucket():
     check('PUT: p99 ms without and during splits | 10, 20 | 10, 20 | all, met |' in text, text)
     check('GET: p99 ms without and during splits | 4.0, no request | 4.0, no request |  |' in text, text)
     check('empty bucket | 200,000 | 200,000 | random, ascending, **missed** |' in text, text)
+    results.was_run = 'bucket-ascending'.__eq__
+    text = tables.bucket_table(results)
+    check('Random' not in text and 'last tenth | 790 | ascending, **missed** |' in text, text)
 
 
 def test_longest_pause():

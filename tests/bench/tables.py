@@ -119,6 +119,9 @@ class Results:
             raise Missing(f'the part {part} has not passed')
         self.versions[part] = mark.read_text().strip()
 
+    def was_run(self, part):
+        return Path(self.directory, part + '.jsonl').exists()
+
     def lines(self, part):
         path = Path(self.directory, part + '.jsonl')
         return [json.loads(line) for line in path.read_text().splitlines() if line[:1] == '{'] if path.exists() else []
@@ -371,11 +374,13 @@ def bucket_table(results):
                 'Failed requests': (str(errors), errors == 0)}
 
     def goal(cells):
-        missed = [order for order, (_, met) in zip(ORDERS, cells) if met is False]
+        missed = [order for order, (_, met) in zip(orders, cells) if met is False]
         return judged(', '.join(missed) or 'all', not missed) if any(met is not None for _, met in cells) else ''
-    columns = [column(order) for order in ORDERS]
+    # An order takes hours, so it may be measured alone. Without any, the first column names what is missing.
+    orders = [order for order in ORDERS if results.was_run('bucket-' + order)] or ORDERS
+    columns = [column(order) for order in orders]
     rows = {title: [cells[title] for cells in columns] for title in columns[0]}
-    return table(['Measurement', *(f'{order.capitalize()} names' for order in ORDERS), 'Goal'],
+    return table(['Measurement', *(f'{order.capitalize()} names' for order in orders), 'Goal'],
                  [[title, *(text for text, _ in cells), goal(cells)] for title, cells in rows.items()])
 
 
