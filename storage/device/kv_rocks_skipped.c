@@ -10,7 +10,7 @@ COUNTER(kv_skipped_steps, "Steps that scans took over long runs of deleted keys.
 COUNTER(kv_skipped_compactions, "Compactions of a range whose deleted keys slowed scans down.");
 
 enum {
-    BYTES_PER_STEP = 2, /* A compaction costs about one step for so many bytes of a memtable. */
+    BYTES_PER_STEP = 8, /* A compaction costs about one step for so many bytes of a memtable. */
     ROOM_FILES = 32     /* A compaction may need as much free space. */
 };
 
