@@ -1,9 +1,10 @@
 #!/usr/bin/env tests/python
 """A large bucket on three nodes with the default settings is filled, listed, emptied and deleted through S3.
 
-    tools/isolate tests/bench/bucket_bench.py [random] [ascending]
+    tools/isolate tests/bench/bucket_bench.py [random] [ascending] [merges]
 
   random, ascending   the order of the names; each gets a new cluster
+  merges              also purge the tombstones, so that the shards merge. That takes long, so use few objects
   OBJECTS             in the environment: how many objects (10000000)
   OBJECT_BYTES        in the environment: their size (64)
   SHARD_ROWS          in the environment: the setting shard-rows, for a trial with few objects
@@ -198,34 +199,39 @@ def merge(system: Cluster, order: str) -> Iterator[Line]:
         system.restart()
     line = settle(system, order, KEPT)
     yield {'phase': 'merges', **line, 'shards': shards - 1 + line['shards']}
+
+
+def delete_bucket(system: Cluster) -> Line:
     bucket = Bucket(system)
     while page := bucket.list_page():
         bucket.delete_all(key.decode() for key in page)
     began = time.monotonic()
     bucket.call('DELETE')
-    yield {'phase': 'delete bucket', 'ms': round((time.monotonic() - began) * 1000, 1)}
+    return {'phase': 'delete bucket', 'ms': round((time.monotonic() - began) * 1000, 1)}
 
 
-def run_phases(order: str) -> Iterator[Line]:
+def run_phases(order: str, merges: bool) -> Iterator[Line]:
     with Lab() as lab:
         system = Cluster(lab, policy='replicated-3', settings=SETTINGS)
         Bucket(system).delete_all(name_of('ascending', number) for number in range(100))   # Of await_writes().
         yield from fill(system, order)
         yield list_all(system)
         yield from empty(system, order)
-        yield from merge(system, order)
+        if merges:
+            yield from merge(system, order)
+        yield delete_bucket(system)
 
 
 def main() -> None:
     words, errors = sys.argv[1:], 0
-    if set(words) - set(ORDERS):
+    if set(words) - {*ORDERS, 'merges'}:
         sys.exit(__doc__)
     if OBJECTS < TENTHS * PAGE:
         sys.exit(f'OBJECTS must be at least {TENTHS * PAGE}')
     if DISK_BYTES * OBJECTS > shutil.disk_usage(tempfile.gettempdir()).free:
         sys.exit(f'{tempfile.gettempdir()} needs {DISK_BYTES * OBJECTS / 1e9:.0f} GB free; lower OBJECTS')
-    for order in words or ORDERS:
-        for line in run_phases(order):
+    for order in [word for word in words if word in ORDERS] or ORDERS:
+        for line in run_phases(order, 'merges' in words):
             errors += line.get('errors', 0)
             print(json.dumps({'order': order, **{k: v for k, v in line.items() if v is not None}}), flush=True)
     sys.exit(f'{errors} requests have failed' if errors else None)

@@ -342,7 +342,7 @@ def test_large_bucket():
                 {'phase': 'fill', 'tenth': 9, 'per_s': last_per_s, 'objects': 50000},
                 {'phase': 'splits', 'seconds': 12, 'shards': 8}, {'phase': 'list', 'per_s': 90000},
                 {'phase': 'empty', 'per_s': 5000}, {'phase': 'beside the fill', **times},
-                {'phase': 'merges'}, {'phase': 'last page', 'names': 1000, 'rows': 3000},
+                {'phase': 'last page', 'names': 1000, 'rows': 3000},
                 {'phase': 'empty page', 'names': 0, 'rows': 200000}]
     results = tables.Results('')
     results.lines = {'bucket-random': lines(800), 'bucket-ascending': lines(790)}.get
@@ -355,6 +355,15 @@ def test_large_bucket():
     results.was_run = 'bucket-ascending'.__eq__
     text = tables.bucket_table(results)
     check('Random' not in text and 'last tenth | 790 | ascending, **missed** |' in text, text)
+
+
+def test_merges():
+    """a p99 during merges is judged against the one without them"""
+    results = tables.Results('')
+    results.lines = {'merges': [{'phase': 'merges', 'put_without': {'p99_ms': 10}, 'put_during': {'p99_ms': 21}}]}.get
+    results.require_passed = mock.Mock()
+    text = tables.merges_table(results)
+    check('| PUT | 10, 21 | 2, **missed** |' in text and '| GET | no request, no request |  |' in text, text)
 
 
 def test_longest_pause():

@@ -3,8 +3,8 @@
 
     tests/bench/report.py RESULTS_DIRECTORY [PART]
 
-With a PART, it writes only that part's tables: failover, neighbour, hard-disks, bucket, queue, links, tls, stream,
-cold or ten-million. The chart is drawn from the page.
+With a PART, it writes only that part's tables: failover, neighbour, hard-disks, bucket, merges, queue, links, tls,
+stream, cold or ten-million. The chart is drawn from the page.
 Each table replaces what stands between <!-- bench:NAME --> and <!-- /bench -->. The page gets the figures.
 The tables that have goals are also printed, with whether each goal is met. A table whose part has not passed
 says so on the page, and fails the command once the others are written.
@@ -21,7 +21,8 @@ from verdict import complaints
 CHART = PAGE.parent / 'pictures/performance.svg'
 GROUPS = {'failover': FAILOVER_TABLES, 'neighbour': NEIGHBOUR_TABLES, 'ten-million': TEN_MILLION_TABLES,
           'cold': COLD_TABLES,
-          **{name: {name: TABLES[name]} for name in ('hard-disks', 'bucket', 'queue', 'links', 'tls', 'stream')}}
+          **{name: {name: TABLES[name]}
+             for name in ('hard-disks', 'bucket', 'merges', 'queue', 'links', 'tls', 'stream')}}
 COMPARED = ('minio', 'seaweedfs', 'block', 'tls', 'stream', 'loops', 'cold')   # With the previous release.
 CHARTED = {'tls': 'MinIO, 4+2 erasure coding, TLS on both sides', 'stream': 'The same, with one client',
            'seaweedfs': 'SeaweedFS without TLS, three copies', 'block': 'Ceph RBD without TLS, three copies'}

@@ -43,6 +43,7 @@ LAST_RATE_GOAL, CATCH_UP_GOAL_S, SHARDING_P99_GOAL = 0.8, 60, 2
 ROWS_PER_NAME_GOAL, ROWS_PER_PAGE_GOAL = 3, 100
 COLD_IOS_GOAL = 1.3
 ORDERS = ('random', 'ascending')
+PROBES = {'put': 'PUT', 'get': 'GET', 'page': 'Page'}
 LINK_SHARE_GOAL, SENT_GOAL = 0.8, 1.2
 NOT_MEASURED = 'The run on this page did not measure this.\n'
 BLOCK_CASES = {('randwrite', '4k', 1): 'Durable 4 KiB writes, QD 1', ('randread', '4k', 1): '4 KiB reads, QD 1',
@@ -341,6 +342,20 @@ def listing_table(results):
                   for line in results.all('cold', 2, case='list')])
 
 
+def sharding_p99(line, kind):
+    """The cell, and whether its goal is met."""
+    without, during = (line.get(f'{kind}_{when}', {}).get('p99_ms') for when in ('without', 'during'))
+    text = ', '.join('no request' if ms is None else number(ms) for ms in (without, during))
+    return text, None if None in (without, during) else during <= SHARDING_P99_GOAL * without
+
+
+def merges_table(results):
+    cells = {title: sharding_p99(results.one('merges', phase='merges'), kind) for kind, title in PROBES.items()}
+    return table(['Request', 'p99 ms without and during merges', 'Goal'],
+                 [[title, text, '' if met is None else judged(SHARDING_P99_GOAL, met)]
+                  for title, (text, met) in cells.items()])
+
+
 def bucket_table(results):
     def column(order):
         """By the row's title: the cell, and whether its goal is met."""
@@ -350,11 +365,6 @@ def bucket_table(results):
         def page(line):
             met = line['rows'] <= ROWS_PER_NAME_GOAL * line['names'] + ROWS_PER_PAGE_GOAL
             return f'{line["rows"]:,}', met
-
-        def p99(line, kind):
-            without, during = (line.get(f'{kind}_{when}', {}).get('p99_ms') for when in ('without', 'during'))
-            text = ', '.join('no request' if ms is None else number(ms) for ms in (without, during))
-            return text, None if None in (without, during) else during <= SHARDING_P99_GOAL * without
 
         first, last, splits = phase('fill', tenth=0), phase('fill', tenth=9), phase('splits')
         errors = sum(line.get('errors', 0) for line in results.lines('bucket-' + order))
@@ -366,9 +376,8 @@ def bucket_table(results):
                 'Shards': (str(splits['shards']), None),
                 'Names listed a second': (number(phase('list')['per_s']), None),
                 'Objects deleted a second': (number(deletes), None),
-                **{f'{title}: p99 ms without and during {moves}': p99(phase(load), kind)
-                   for moves, load in (('splits', 'beside the fill'), ('merges', 'merges'))
-                   for kind, title in (('put', 'PUT'), ('get', 'GET'), ('page', 'Page'))},
+                **{f'{title}: p99 ms without and during splits': sharding_p99(phase('beside the fill'), kind)
+                   for kind, title in PROBES.items()},
                 'Rows read to list the last 1,000 objects': page(phase('last page')),
                 'Rows read to list the empty bucket': page(phase('empty page')),
                 'Failed requests': (str(errors), errors == 0)}
@@ -431,7 +440,7 @@ TABLES = {'machine': [machine_table], 'minio': [object_table, 'minio'], 'seaweed
           'stream': [stream_table], 'hard-disks': [hard_disk_table],
           'dropped': [cold_table, 'dropped'], 'cold': [cold_table, 'cold'], 'block': [block_table],
           'postgres': [postgres_table], 'spread': [spread_table], 'control': [control_table],
-          'bucket': [bucket_table], 'queue': [queue_table], 'links': [links_table],
+          'bucket': [bucket_table], 'merges': [merges_table], 'queue': [queue_table], 'links': [links_table],
           **COLD_TABLES, **NEIGHBOUR_TABLES, **FAILOVER_TABLES}
 TEN_MILLION_TABLES = {'ten-million': [restart_table, 'ten-million', 'dropped']}
 
