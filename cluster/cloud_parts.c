@@ -7,6 +7,7 @@
 #include "cluster/cluster_survey.h"
 #include "cluster/credential_lease.h"
 #include "cluster/drive_classes.h"
+#include "cluster/rooms.h"
 
 int cloud_init(struct cloud *cloud, struct cloud_plan *plan, const struct cloud_upcalls *upcalls)
 {
@@ -24,13 +25,14 @@ int cloud_init(struct cloud *cloud, struct cloud_plan *plan, const struct cloud_
     cloud->survey = cloud_alloc(cloud, sizeof *cloud->survey);
     cloud->clock = cloud_alloc(cloud, sizeof *cloud->clock);
     cloud->readiness = cloud_alloc(cloud, sizeof *cloud->readiness);
+    cloud->rooms = cloud_alloc(cloud, sizeof *cloud->rooms);
     cloud->lease = cloud_alloc(cloud, sizeof *cloud->lease);
     cloud->address = cloud_alloc(cloud, sizeof *cloud->address);
     if (!cloud->members || !cloud->certificates || !cloud->etcd || !cloud->detector || !cloud->rings ||
         !cloud->drives)
         return -ENOMEM;
     if (!cloud->classes || !cloud->survey || !cloud->clock || !cloud->readiness || !cloud->lease ||
-        !cloud->address)
+        !cloud->address || !cloud->rooms)
         return -ENOMEM;
     return 0;
 }

@@ -55,7 +55,7 @@ struct cloud_loop {
 struct cloud_upcalls {
     int (*start_background)(struct cloud_loop *loop, void *unused);   /* Makes its gc, mend and scrub. */
     int (*drive_added)(struct cloud *cloud, uint32_t place);          /* This node gets a drive while it serves. */
-    WAITS void (*index_ring_changed)(struct cloud *cloud);
+    WAITS void (*index_ring_changed)(struct cloud *cloud);            /* Or a room has gone out, or come in. */
     /* Both as in proxy/block/disk/disk.h. */
     WAITS int (*find_journals)(struct row_client *rows, const struct shard *shard, int64_t deadline, struct disk_journal_set *ret_set);
     WAITS int (*needs_journal)(struct row_client *rows, const struct shard *shard, uint16_t device, int64_t deadline, bool *ret_needed);
@@ -103,6 +103,7 @@ struct cloud {
     struct survey_cache     *survey;
     struct cluster_clock    *clock;
     struct readiness        *readiness;
+    struct cloud_rooms      *rooms;
     struct credential_lease *lease;
     struct public_address   *address;
     struct healing          *healing;
@@ -173,6 +174,7 @@ struct ring_recipe {
     char     name[96];
     unsigned replicas;
     uint64_t seed;
+    bool     index;
 };
 struct ring_recipe cloud_ring_recipe(const struct policy *policy, bool index);
 /* The file of a new ring, to free(): of the devices of 'like', or with NULL of the plan's. */

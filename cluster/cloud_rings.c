@@ -68,15 +68,20 @@ static int copy_devices(const struct builder *from, struct builder *to, struct e
 {
     int rc = 0;
 
-    for (uint32_t id = 0; id < builder_device_end(from) && rc == 0; id++)
-        if (builder_device(from, (uint16_t)id))
-            rc = builder_add(to, builder_device(from, (uint16_t)id), NULL, err);
+    for (uint32_t id = 0; id < builder_device_end(from) && rc == 0; id++) {
+        const struct ring_device *device = builder_device(from, (uint16_t)id);
+
+        if (device)
+            rc = builder_add(to, device, NULL, err);
+        if (rc == 0 && ring_is_witness(device))   /* 'from' is an object ring's, where it has no weight. */
+            rc = builder_set_weight(to, device->id, 1, err);
+    }
     return rc;
 }
 
 struct ring_recipe cloud_ring_recipe(const struct policy *policy, bool index)
 {
-    struct ring_recipe recipe = { .replicas = index ? policy_row_replicas(policy) : policy_fragments(policy) };
+    struct ring_recipe recipe = { .replicas = index ? policy_row_replicas(policy) : policy_fragments(policy), .index = index };
 
     recipe.seed = index ? 1000u + recipe.replicas : 2000u + policy->index;
     if (index)
@@ -98,6 +103,8 @@ int cloud_ring_make(const struct cloud_plan *plan, const struct builder *like, c
     int rc = builder_new(&options, &builder, err);
     if (rc == 0)
         rc = like ? copy_devices(like, builder, err) : add_devices(plan, builder, err);
+    if (rc == 0)
+        rc = class_confine(builder, &(struct class_rule) { .index = recipe->index }, NULL);
     if (rc == 0)
         rc = builder_rebalance(builder, &how, NULL, err);
     if (rc == 0)

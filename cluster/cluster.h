@@ -33,6 +33,7 @@ struct node_view {
     int64_t  heard;                  /* env_now() at its last status; 0: none came. */
     bool     clock_off;              /* And that was logged. */
     uint32_t roles;                  /* Bits; 0: it never answered. */
+    uint32_t rooms_heard;            /* As its status has it. */
     uint32_t worse;                  /* Answers since the one that 'offset_ns' is from. */
     int64_t  since_ms;               /* Wall clock of the last change of 'up'; 0: there was none. */
     int64_t  silent_since;           /* env_now() at the first question in a row without an answer; 0: the last had one. */

@@ -12,6 +12,7 @@
 #include "cluster/drive_classes.h"
 #include "cluster/readiness.h"
 #include "cluster/release.h"
+#include "cluster/rooms.h"
 #include "proto/blob.pb-c.h"
 #include "proto/cluster.pb-c.h"
 
@@ -106,6 +107,7 @@ WAITS static int handle_status(void *ctx, const struct rpc_request *request, str
     if (!status->version || add_out(cloud, &reply->arena, status) != 0 || add_file_systems(cloud, &reply->arena, status) != 0)
         return -ENOMEM;
     cluster_clock_tell(cloud, status);
+    rooms_tell(cloud, status);
     reply->head = &status->base;
     return 0;
 }
@@ -242,6 +244,7 @@ bool cluster_ask_node(struct cloud *cloud, uint32_t place)
         if (v->up && v->ready)   /* Not the answer with which it starts or returns. */
             suspicion_answered(cloud, place, trip);
         take(cloud, place, status);
+        rooms_hear(cloud, place, status, began);
         cluster_clock_hear(cloud, place, status, began);
         judge_clock(cloud, place, (int64_t)status->wall_ns - wall - trip / 2, trip);
     } else {
@@ -312,6 +315,7 @@ WAITS static int watch_node(void *arg)
             log_warn("cloud.device", "device=%u node=%u in_service=%s", d->id, d->node, up ? "yes" : "no");
         cloud->detector->up[d->id] = up;
     }
+    rooms_review(cloud);
     return cloud->ready ? 0 : STATUS_FIRST_MS;
 }
 

@@ -210,7 +210,7 @@ bool cluster_survey_warns(const struct cloud *cloud, const struct policy *policy
 
     /* A volume's journals tolerate no more under a wider code, and nothing can be done about that. */
     for (enum ring_domain kind = RING_REGION; kind < RING_DOMAINS; kind++)
-        less = less || (t.most[kind] < t.ring.domains[kind] && t.most[kind] < DISK_JOURNALS_MAX - 1);
+        less = less || (t.most[kind] < t.ring.domains[kind] && t.most[kind] < DISK_JOURNALS - 1);
     if (less)
         snprintf(cause, SURVEY_CAUSE_MAX,
                  "policy %s: some data tolerates %u drive%s and %u host%s, less than its rings", policy->name,

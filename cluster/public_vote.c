@@ -5,7 +5,7 @@
 
 #include "base/record.h"
 #include "cluster/cloud_private.h"
-#include "proto/cluster.pb-c.h"
+#include "cluster/rooms.h"
 #include "storage/device/mutant.h"
 
 enum { STRAGGLER_MS = 100 /* For further answers, where they hardly matter. */ };
@@ -103,23 +103,28 @@ void public_vote_serve(struct cloud *cloud, struct rpc *rpc)
 
 /* --- The candidate. --- */
 
-/* Also to nodes without a vote, which report the holder. A call's tag says whether it counts. Returns the own vote. */
-static bool send_to_all(struct cloud *cloud, struct rpc_fan *fan, const Rs__PublicClaim *claim)
+static uint32_t weigh(const struct cloud *cloud, const struct cloud_node *node)
+{
+    return is_voter(node) ? rooms_vote_weight(cloud, node->record, is_voter) : 0;
+}
+
+/* Also to nodes without a vote, which report the holder. A call's tag is its weight. Returns the own vote. */
+static uint32_t send_to_all(struct cloud *cloud, struct rpc_fan *fan, const Rs__PublicClaim *claim)
 {
     const struct cloud_plan *plan = cloud->plan;
     struct rpc_message *message = rpc_message_new();
-    bool own = false;
+    uint32_t own = 0;
 
     if (!message)
-        return false;
+        return 0;
     message->head = record_copy(&message->arena, &claim->base);
     for (uint32_t i = 0; message->head && i < plan->node_count; i++) {
         const struct cloud_node *node = &plan->nodes[i];
 
         if (node->id == plan->node_id)
-            own = answer(cloud, node->id, claim) == 0 && is_voter(node);
+            own = answer(cloud, node->id, claim) == 0 ? weigh(cloud, node) : 0;
         else if (node->record && !node->record->left)
-            rpc_fan_send(fan, is_voter(node), node->id, METHOD_PUBLIC_CLAIM, 0, message);
+            rpc_fan_send(fan, weigh(cloud, node), node->id, METHOD_PUBLIC_CLAIM, 0, message);
     }
     rpc_message_unref(message);
     return own;
@@ -136,15 +141,17 @@ int public_vote_claim(struct cloud *cloud, int64_t stamp, const char *held)
     claim.held = (char *)held;
     claim.voters = count_voters(cloud->plan);
     rpc_fan_open(&fan, cloud->rpc, deadline);
-    uint32_t votes = send_to_all(cloud, &fan, &claim);
-    while (2 * votes <= claim.voters && rpc_fan_next(&fan, deadline, &reply) == 0) {
-        votes += reply->tag && reply->code == 0;
+    uint32_t votes = send_to_all(cloud, &fan, &claim), all = 0;
+    for (uint32_t i = 0; i < cloud->plan->node_count; i++)
+        all += weigh(cloud, &cloud->plan->nodes[i]);
+    while (2 * votes <= all && rpc_fan_next(&fan, deadline, &reply) == 0) {
+        votes += reply->code == 0 ? reply->tag : 0;
         /* A split vote must not wait for the dead holder to decide it. */
         if (reply->tag && reply->code == -E_CONFLICT && !held[0])
             deadline = env_now(cloud->env) + STRAGGLER_MS * NS_PER_MS;
     }
     rpc_fan_close(&fan);
-    return 2 * votes > claim.voters ? 0 : -E_CONFLICT;
+    return 2 * votes > all ? 0 : -E_CONFLICT;
 }
 
 void public_vote_resign(struct cloud *cloud, int64_t stamp)

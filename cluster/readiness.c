@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "cluster/cloud_private.h"
 #include "cluster/credential_lease.h"
+#include "cluster/rooms.h"
 #include "control/barrier.h"
 
 enum {
@@ -89,7 +90,8 @@ WAITS static int judge(void *arg)
         return 0;
     }
     bool stalled = !is_recent(cloud, barrier_passed(cloud->barrier));
-    bool alone = stalled && !reaches_storage(cloud), behind = stalled && is_behind(cloud, &r->outage);
+    bool alone = cloud->rooms->sidelined || (stalled && !reaches_storage(cloud));
+    bool behind = stalled && is_behind(cloud, &r->outage);
     if (alone != r->alone || behind != r->behind)
         log_write(alone || behind ? LOG_WARN : LOG_INFO, "cloud.readiness", "alone=%s behind=%s",
                   alone ? "yes" : "no", behind ? "yes" : "no");

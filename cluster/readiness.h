@@ -12,7 +12,7 @@ struct cloud;
 struct cloud_plan;
 
 struct readiness {
-    atomic_bool alone;  /* The proxy reaches neither the control store nor most storage nodes. */
+    atomic_bool alone;  /* The proxy is sidelined, or reaches neither the store nor most storage nodes. */
     atomic_bool behind; /* It does not reach the store, while others do. */
     bool learned;       /* The other nodes were asked for the revision of the credentials. */
     int64_t outage;     /* When the store last seemed down for all. */

@@ -190,6 +190,18 @@ struct ring_tolerance policy_tolerance(const struct cloud *cloud, const struct p
     return all;
 }
 
+bool policy_needs_zone(const struct cloud *cloud, const struct policy *policy, uint32_t region, uint32_t zone)
+{
+    const struct ring *index[INDEX_RINGS_MAX];
+
+    if (policy_tolerance(cloud, policy, NULL).domains[RING_ZONE] > 0)
+        return false;
+    for (unsigned i = index_rings_of(cloud, policy, index); i-- > 0;)
+        if (ring_needs_zone(index[i], ring_held_width(index[i]) / 2, region, zone))
+            return true;
+    return ring_needs_zone(cloud->rings->object[policy->index], policy_losses(policy), region, zone);
+}
+
 uint32_t policy_partitions(const struct cloud *cloud, const struct policy *policy)
 {
     const struct ring *index[INDEX_RINGS_MAX];

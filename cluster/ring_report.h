@@ -30,6 +30,8 @@ WAITS int cloud_check_space(struct cloud *cloud, const struct ring *ring, const 
 struct ring_tolerance policy_tolerance(const struct cloud *cloud, const struct policy *policy,
                                        const struct ring_drives *drives);
 
+/* Would some of its data be unavailable without this zone, with all other drives up? */
+bool policy_needs_zone(const struct cloud *cloud, const struct policy *policy, uint32_t region, uint32_t zone);
 /* All partitions of those rings. */
 uint32_t policy_partitions(const struct cloud *cloud, const struct policy *policy);
 /* Partitions of those rings with more replicas in one failure domain than necessary. */

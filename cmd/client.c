@@ -258,18 +258,6 @@ bool flag_of(const json_t *object, const char *name)
     return json_is_true(json_object_get(object, name));
 }
 
-const char *size_text(char out[16], json_int_t bytes)
-{
-    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB"};
-    double n = (double)bytes;
-    size_t unit = 0;
-
-    for (; n >= 1024 && unit + 1 < sizeof units / sizeof units[0]; unit++)
-        n /= 1024;
-    snprintf(out, 16, unit ? "%.1f %s" : "%.0f %s", n, units[unit]);
-    return out;
-}
-
 const char *duration_text(char out[32], json_int_t seconds)
 {
     if (seconds < 0)

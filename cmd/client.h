@@ -10,6 +10,7 @@
 
 #include "base/cli.h"
 #include "base/error.h"
+#include "base/size_text.h"
 
 #define CLIENT_INSTALLED "/var/lib/ringstack" /* Data directory of a machine where the package runs it. */
 
@@ -79,7 +80,6 @@ void print_plain(FILE *out, const char *text);
 json_int_t number_of(const json_t *object, const char *name);  /* 0 if it is missing. */
 const char *string_of(const json_t *object, const char *name); /* "" if it is missing. */
 bool flag_of(const json_t *object, const char *name);
-const char *size_text(char out[16], json_int_t bytes);       /* "12.3 GiB" */
 const char *duration_text(char out[32], json_int_t seconds); /* "3 d 4 h", "5 min"; "-" if it is negative. */
 
 #endif

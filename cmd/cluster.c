@@ -13,12 +13,14 @@
 #include "cmd/cluster/cluster_hosts.h"
 #include "cmd/cluster/cluster_policies.h"
 #include "cmd/cluster/cluster_rebuild.h"
+#include "cmd/cluster/cluster_rooms.h"
 #include "cmd/cluster/cluster_shutdown.h"
 #include "cmd/cluster/cluster_stop.h"
 #include "cmd/backup/cluster_volume_backup.h"
 #include "cmd/commands.h"
 #include "cmd/disk_table.h"
 #include "cmd/health.h"
+#include "ring/rooms.h"
 
 static const char *or_dash(const char *text) { return *text ? text : "-"; }
 
@@ -61,6 +63,8 @@ static void print_nodes(const json_t *nodes)
             format_offset(clock, sizeof clock, json_real_value(offset));
         json_array_foreach (json_object_get(node, "roles"), j, role)
             snprintf(roles + strlen(roles), sizeof roles - strlen(roles), "%s%s", j ? " " : "", json_string_value(role));
+        if (flag_of(node, "witness"))
+            snprintf(roles, sizeof roles, "witness");
         const char *release = or_dash(string_of(node, "version")), *commit = string_of(node, "commit");
         char        version[80];
         snprintf(version, sizeof version, *commit ? "%s+%s" : "%s", release, commit);
@@ -78,8 +82,11 @@ static void print_devices(const json_t *devices)
 
     printf("\nDRIVE   NODE  ZONE  CLASS  WEIGHT  SIZE        USED        STATE           PATH\n");
     json_array_foreach (devices, i, d) {
-        printf("%-7" JSON_INTEGER_FORMAT " %-5" JSON_INTEGER_FORMAT " %-5" JSON_INTEGER_FORMAT " %-6s %-7g %-11s %-11s %-15s %s\n", number_of(d, "id"),
-               number_of(d, "node"), number_of(d, "zone"), or_dash(string_of(d, "class")),
+        char zone[24] = "-";   /* The witness stands in none. */
+        if (number_of(d, "zone") != RING_WITNESS_ZONE)
+            snprintf(zone, sizeof zone, "%" JSON_INTEGER_FORMAT, number_of(d, "zone"));
+        printf("%-7" JSON_INTEGER_FORMAT " %-5" JSON_INTEGER_FORMAT " %-5s %-6s %-7g %-11s %-11s %-15s %s\n", number_of(d, "id"),
+               number_of(d, "node"), zone, or_dash(string_of(d, "class")),
                json_real_value(json_object_get(d, "weight")), size_text(size, number_of(d, "size_bytes")),
                size_text(used, number_of(d, "used_bytes")), string_of(d, "state"), or_dash(string_of(d, "path")));
         if (string_of(d, "why")[0])
@@ -198,6 +205,7 @@ static const struct subcommand commands[] = {
     { "set-default", "set the default storage policy", cluster_run_set_default },
     { "migrate", "give buckets another storage policy", cluster_run_migrate },
     { "remove-policy", "empty and remove a storage policy", cluster_run_remove_policy },
+    { "two-rooms", "keep all data in two rooms, with a witness in a third place", cluster_run_two_rooms },
     { "migrations", "show the progress of data that changes its policy", cluster_run_migrations },
     { .name = "Backups and recovery" },
     { "backup", "back up the control store", cluster_run_backup },

@@ -34,6 +34,7 @@
 #include "admin/api/cluster_join.h"
 #include "cluster/members/cluster_seed.h"
 #include "cluster/ring_file.h"
+#include "ring/rooms.h"
 
 #define DEFAULT_DATA CLIENT_INSTALLED
 #define DEFAULT_CONFIG "/etc/ringstack/node.conf"
@@ -45,7 +46,7 @@ struct forming {
     const char     *data, *config, *address, *listen, *host;
     uint64_t        port_base, region, zone, weight;
     uint64_t        replace;                             /* Of join: the dead node; 0: none. */
-    bool            json, force;
+    bool            json, force, witness;
     struct cli_list drives, classes;
     struct compute_setup compute;
     char            roles[128];                          /* As given, or inherited. */
@@ -454,8 +455,8 @@ static json_t *make_request(const struct forming *f, const struct join_token *to
         json_array_append_new(classes, f->drive_class[i] ? json_string(f->drive_class[i]) : json_null());
         json_array_append_new(sizes, json_integer(statvfs(f->drive[i], &space) == 0 ? (json_int_t)(space.f_blocks * space.f_frsize) : 0));
     }
-    return json_pack("{s:b, s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:o*, s:o, s:o, s:o, s:b, s:s, s:o*}", "named", 1, "token", token->secret, "request", csr, "address", f->own, "roles", roles, "host",
-                     f->host ? f->host : "", "region", (int)f->region, "zone", (int)f->zone, "weight",
+    return json_pack("{s:b, s:s, s:s, s:s, s:s, s:s, s:i, s:o*, s:o*, s:o, s:o, s:o, s:b, s:s, s:o*}", "named", 1, "token", token->secret, "request", csr, "address", f->own, "roles", roles, "host",
+                     f->host ? f->host : "", "region", (int)f->region, "zone", f->zone ? json_integer((json_int_t)f->zone) : NULL, "weight",
                      f->weight == BY_SIZE ? NULL : json_integer((json_int_t)f->weight), "drives", drives, "sizes", sizes,
                      "classes", classes, "long_history", 1, "version", RINGSTACK_VERSION, "compute", compute_setup_request(&f->compute));
 }
@@ -510,6 +511,16 @@ static int inherit(struct forming *f, const struct join_token *token, const char
     return 0;
 }
 
+/* A machine with one SSD has no other place for it. */
+static int add_witness_drive(struct forming *f, struct error *err)
+{
+    static char path[ENV_PATH_MAX];
+
+    snprintf(path, sizeof path, "%.900s/drive", f->data);
+    f->drives.value[f->drives.count++] = path;
+    return check_drives(f, err);
+}
+
 /* Up to the request. The options of a replacement can be checked only once the cluster has said what it inherits. */
 static int prepare_join(struct forming *f, const struct join_token *token, const char *roles, struct error *err)
 {
@@ -523,10 +534,11 @@ static int prepare_join(struct forming *f, const struct join_token *token, const
         rc = inherit(f, token, &roles, err);
     if (rc == 0 && f->replace)
         rc = check_options(f, roles ? roles : "storage", token->address, err);
-    if (rc == 0 && f->replace && strstr(f->roles, "control") && !etcd_seat_possible())
+    if (rc == 0 && (f->replace || f->witness) && strstr(f->roles, "control") && !etcd_seat_possible())
         rc = error_set(err, -ENOENT, "the control role needs etcd: install the package etcd-server");
     f->region = f->region ? f->region : 1;
-    f->zone = f->zone ? f->zone : 1;
+    if (rc == 0 && f->zone == RING_WITNESS_ZONE && f->drives.count == 0)
+        rc = add_witness_drive(f, err);
     return rc;
 }
 
@@ -537,6 +549,7 @@ int cluster_run_join(int argc, char **argv)
     struct cli_option     options[] = {
         FORMING_OPTIONS(&f),
         { "roles", CLI_STRING, "ROLES", "any of storage, proxy, compute and, if the cluster runs its own etcd, control (default: storage)", &roles, 0, 0 },
+        { "witness", CLI_BOOL, NULL, "be the witness of two rooms; the token must grant control and storage (default drive: DIR/drive of --data)", &f.witness, 0, 0 },
         { "replace", CLI_U64, "NODE", "take the place of this dead node, by default with its roles and failure domains, and rebuild its data here", &f.replace, 1, UINT32_MAX },
         { "force", CLI_BOOL, NULL, "with --replace: give up the dead node's drives even if some data is unavailable without them", &f.force, 0, 0 },
         CLI_END
@@ -555,6 +568,12 @@ int cluster_run_join(int argc, char **argv)
         return status;
     if (f.force && !f.replace)
         return cli_usage(&command, "--force requires --replace");
+    if (f.witness && (roles || f.zone || f.region || f.weight != BY_SIZE))
+        return cli_usage(&command, "--witness cannot be combined with --roles, --zone, --region or --weight");
+    if (f.witness) {
+        roles = "control storage";
+        f.zone = RING_WITNESS_ZONE;
+    }
     if (join_token_parse(argv[1], &token, &err) != 0 || prepare_join(&f, &token, roles, &err) != 0 || ask_to_join(&f, &token, f.roles, &answer, &err) != 0)
         return cli_failed(&command, &err);
     if (json_unpack(answer, "{s:s, s:I, s:s, s:I, s?s, s?s, s?s, s?s, s?s, s?s, s?b, s?s}", "cluster", &cluster, "node", &node, "certificate", &cert, "control_node", &control_node,

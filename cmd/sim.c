@@ -148,6 +148,9 @@ static const char *const mutants_by_name[] = {
     "disk-scan-run-cut", "disk-scan-series-last", "disk-scan-trace-off", "disk-scan-hidden-seen", "disk-release-uncounted",
     "drive-fifo", "link-fifo", "class-starved", "projects-merged",
     "outage-third-copy", "outage-cleans-all",
+    "room-without-witness", "room-not-sidelined", "witness-fickle", "witness-forgets", "witness-journal", "room-stand-ins",
+    "room-no-relay", "room-row-unawaited", "room-stays-out", "room-journals-stay", "room-own-witnesses", "room-mass-failure",
+    "room-accuses", "room-votes-equal", "room-caught-up-early",
 };
 
 struct options {
@@ -343,11 +346,13 @@ static void print_totals(const struct options *o, const struct totals *t, double
 /* The i-th run: seeds one after the other, over all scenarios unless one was named. */
 static const struct scenario *scenario_of(const struct options *o, uint64_t i)
 {
-    enum { LONG_EVERY = 100 };   /* The runs of the last two scenarios are long. */
-    uint32_t usual = scenarios_count - 2;
+    enum { LONG_EVERY = 100 };   /* The runs of the last three scenarios are long. */
+    uint32_t usual = scenarios_count - 3;
 
     if (o->scenario)
         return scenario_find(o->scenario);
+    if (i % LONG_EVERY == LONG_EVERY / 4)
+        return &scenarios[usual + 2];
     if (i % LONG_EVERY == LONG_EVERY / 2)
         return &scenarios[usual];
     return &scenarios[i % LONG_EVERY == LONG_EVERY - 1 ? usual + 1 : i % usual];

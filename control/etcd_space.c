@@ -27,6 +27,7 @@ int control_etcd_space(struct control *control, const char *url, struct control_
     if (rc)
         return rc;
     *ret = (struct control_etcd_space){.member = etcd_number(json_object_get(answer, "header"), "member_id"),
+                                       .leader = etcd_number(answer, "leader"),
                                        .file_bytes = etcd_number(answer, "dbSize"),
                                        .used_bytes = etcd_number(answer, "dbSizeInUse")};
     const json_t *errors = json_object_get(answer, "errors");
@@ -64,6 +65,17 @@ int control_etcd_defragment(struct control *control, const char *url)
     json_t *answer = NULL;
     int rc = call_member(control, url, "/v3/maintenance/defragment", "{}", DEFRAGMENT_MS, &answer);
 
+    json_decref(answer);
+    return rc;
+}
+
+int control_etcd_hand_over(struct control *control, const char *url, uint64_t member)
+{
+    json_t *answer = NULL;
+    char body[64];
+
+    snprintf(body, sizeof body, "{\"targetID\":\"%llu\"}", (unsigned long long)member);
+    int rc = call_member(control, url, "/v3/maintenance/transfer-leadership", body, ETCD_TRY_MS, &answer);
     json_decref(answer);
     return rc;
 }

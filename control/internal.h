@@ -70,6 +70,7 @@ struct control {
     const struct control_ops *ops;
     struct env               *env;
     bool                      closing;
+    bool                      refuses_writes;
     uint32_t                  users;    /* Calls in flight; close() waits for them. */
     struct task              *closer;
     struct task              *patient;  /* control_set_patient() */

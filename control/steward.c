@@ -482,7 +482,7 @@ static int confine(struct work *w, struct error *err)
     for (uint16_t id = 0; rc == 0 && id < builder_device_end(copy); id++)
         if (builder_device(copy, id))
             w->weight[id] = builder_device(copy, id)->weight;
-    w->confined = fit.confined;
+    w->confined = fit.confined || fit.witness;
     builder_free(copy);
     return rc;
 }
@@ -501,7 +501,7 @@ static int weigh(struct work *w, struct error *err)
     for (uint16_t id = 0; id < builder_device_end(w->builder); id++)
         if (builder_device(w->builder, id))
             w->weight[id] = builder_device(w->builder, id)->weight;
-    rc = w->class_rule.end ? confine(w, err) : 0;
+    rc = confine(w, err);
     if (w->confined)
         steward_default_overload(w->builder);
     else if (first)

@@ -223,6 +223,9 @@ WAITS static int txn(struct control *control, const struct control_compare *comp
         return rc;
     struct marked_txn marked = { compares, ops, compare_count, op_count, 0, 0, 0 };
     do {
+        rc = -E_UNAVAILABLE;
+        if (control->refuses_writes && op_count)
+            continue;
         rc = control->writer && op_count ? marker_commit(control, &marked) : -ENOTSUP;
         revision = marked.revision;
         failed = marked.failed;
@@ -237,6 +240,11 @@ WAITS static int txn(struct control *control, const struct control_compare *comp
     if (rc == -E_CONDITION && ret_failed)
         *ret_failed = failed;
     return rc;
+}
+
+void control_refuse_writes(struct control *control, bool refuse)
+{
+    control->refuses_writes = refuse;
 }
 
 int control_txn(struct control *control, const struct control_compare *compares, uint32_t compare_count,

@@ -105,6 +105,9 @@ WAITS int control_lease_revoke(struct control *control, uint64_t lease);  /* -EN
  * cannot be reached, instead of failing with -E_UNAVAILABLE. One task at a time. */
 void control_set_patient(struct control *control, bool patient);
 
+/* While 'refuse', this process's transactions that would change something fail with -E_UNAVAILABLE. */
+void control_refuse_writes(struct control *control, bool refuse);
+
 /* A hint that some machine has just died: leaves members that do not answer now, rather than after the time-outs of calls and watches. */
 WAITS void control_recheck(struct control *control);
 
@@ -146,15 +149,17 @@ WAITS int control_etcd_members(struct control *control, struct control_etcd_memb
 WAITS int control_etcd_add(struct control *control, const char *peer);
 WAITS int control_etcd_promote(struct control *control, uint64_t id);   /* When it has all changes. */
 WAITS int control_etcd_remove(struct control *control, uint64_t id);    /* When a majority is left. */
+WAITS int control_etcd_move(struct control *control, uint64_t id, const char *peer);   /* The others reach it there from now on. */
 
 /* Of the member at 'url', which must be one that is asked (-ENOENT). */
 struct control_etcd_space {
-    uint64_t member;
+    uint64_t member, leader;
     uint64_t file_bytes, used_bytes;
     bool     alarm;   /* Some member went over its quota: nothing can be written. */
 };
 WAITS int control_etcd_space(struct control *control, const char *url, struct control_etcd_space *ret);
 WAITS int control_etcd_defragment(struct control *control, const char *url);   /* It serves nothing meanwhile. */
+WAITS int control_etcd_hand_over(struct control *control, const char *url, uint64_t member);   /* From the leader, at 'url'. */
 WAITS int control_etcd_disarm(struct control *control, const char *url, uint64_t member);   /* Clears that member's alarm. */
 
 /* Waits for calls in flight; open watches answer -E_CLOSED afterwards. A served store is closed after its

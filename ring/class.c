@@ -7,6 +7,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "ring/rooms.h"
 #include "ring/tier.h"
 
 enum { POLICY_DOMAINS = 3 /* The fewest of which one can fail while a majority of the replicas stays. */ };
@@ -23,7 +24,7 @@ struct domain {
 
 struct choice {
     const struct class_rule *rule;
-    const struct ring_device **drive; /* Those with weight, by rising id. */
+    const struct ring_device **drive; /* Those with weight, and the witness, by rising id. */
     uint32_t drives, same, other;
     unsigned replicas, borrowed;
     struct tiers tiers;
@@ -42,7 +43,7 @@ bool class_is_borrowed(const struct ring_device *drive)
 
 static bool is_other(const struct choice *c, uint32_t drive)
 {
-    return class_match(c->rule, c->drive[drive]->id) == CLASS_OTHER;
+    return c->drive[drive]->weight > 0 && class_match(c->rule, c->drive[drive]->id) == CLASS_OTHER;
 }
 
 static struct domain *domain_of(const struct choice *c, uint32_t drive, int level)
@@ -113,7 +114,7 @@ static bool is_narrower(const struct choice *c)
 static void choose(struct choice *c)
 {
     for (uint32_t i = 0; i < c->drives; i++) {
-        if (is_other(c, i))
+        if (is_other(c, i) || c->drive[i]->weight == 0)
             continue;
         pick(c, i);
         use(c, i);
@@ -161,6 +162,14 @@ static int confine(struct choice *c, struct builder *builder, struct class_fit *
     return 0;
 }
 
+/* The witness holds one replica of every row, whatever its weight, and nothing else. */
+static void place_witness(struct builder *builder, const struct ring_device *witness, bool index)
+{
+    if (!index || builder_options(builder)->replicas < POLICY_DOMAINS)
+        builder_set_weight(builder, witness->id, 0, NULL);
+    builder_set_overload(builder, BUILDER_OVERLOAD_AUTO, NULL);
+}
+
 int class_confine(struct builder *builder, const struct class_rule *rule, struct class_fit *ret_fit)
 {
     struct choice c = {.rule = rule, .replicas = (unsigned)ceil(builder_options(builder)->replicas)};
@@ -173,9 +182,15 @@ int class_confine(struct builder *builder, const struct class_rule *rule, struct
     for (uint32_t id = 0; id < builder_device_end(builder); id++) {
         const struct ring_device *drive = builder_device(builder, (uint16_t)id);
 
-        if (!drive || drive->weight == 0)
+        if (!drive || (drive->weight == 0 && !ring_is_witness(drive)))
             continue;
         c.drive[c.drives++] = drive;
+        if (ring_is_witness(drive)) {
+            place_witness(builder, drive, rule->index);
+            fit.witness = true;
+        }
+        if (drive->weight == 0)
+            continue;
         c.other += class_match(rule, id) == CLASS_OTHER;
         c.same += class_match(rule, id) == CLASS_SAME;
     }

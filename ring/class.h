@@ -15,7 +15,7 @@ enum class_match {
     CLASS_OTHER
 };
 
-/* All zeros: the ring uses every drive. */
+/* Without 'match', the ring uses every drive. */
 struct class_rule {
     const uint8_t *match; /* By drive id: enum class_match. */
     uint32_t end;         /* Drives from this id on are CLASS_UNKNOWN. */
@@ -26,7 +26,8 @@ struct class_rule {
 };
 
 struct class_fit {
-    bool confined;     /* False: the builder is unchanged. */
+    bool confined;     /* False: the class has changed nothing in the builder. */
+    bool witness;      /* The builder lists one, so failure domains come first, and blobs stay off the witness. */
     unsigned borrowed; /* Replicas of a partition that the class cannot hold. */
 };
 

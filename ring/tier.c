@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "ring/builder.h"
+#include "ring/rooms.h"
 
 /* Sums of thousands of doubles near 2^27 err by less than this many slots. */
 static const double SNAP = 1e-5;
@@ -84,6 +85,7 @@ static int build_tree(struct tiers *tiers, const struct ring_device *const *devi
     for (uint32_t i = 0; i < count; i++) {
         for (int l = first_new_level(i ? sorted[i - 1] : NULL, sorted[i]); l < TIER_LEVELS; l++)
             size[l]++;
+        tiers->witness = tiers->witness || ring_is_witness(sorted[i]);
         if (sorted[i]->id >= tiers->leaf_end)
             tiers->leaf_end = sorted[i]->id + 1u;
     }

@@ -35,6 +35,7 @@ struct tiers {
     uint32_t     leaf_end;         /* Places in 'leaf_of'. */
     double       overload_needed;  /* With which 'wanted' would be 'dispersed'. */
     uint32_t     limit[TIER_LEVELS];   /* With BUILDER_OVERLOAD_AUTO: replicas of a partition in one tier of the level. */
+    bool         witness;          /* One of the devices is (ring/rooms.h), with or without weight. */
 };
 
 /* Builds the tree and what its tiers should hold of 'replicas' in all. Fails

@@ -41,6 +41,12 @@ static uint32_t domains_with_weight(const struct tiers *tiers, int level)
     return count;
 }
 
+/* With a witness, two zones are enough. */
+static bool can_lose_one(const struct tiers *tiers, int level)
+{
+    return domains_with_weight(tiers, level) + (level == TIER_ZONE && tiers->witness) >= QUORUM_DOMAINS;
+}
+
 static void tighten(struct tiers *tiers, int level)
 {
     tiers->limit[level] = 1;
@@ -76,10 +82,10 @@ void tiers_disperse_within_limits(struct tiers *tiers)
 
     /* Wide domains first, except those too few to survive a loss: evening out two zones must not crowd a host. */
     for (int level = TIER_REGION; level < TIER_DEVICE; level++)
-        if (domains_with_weight(tiers, level) >= QUORUM_DOMAINS)
+        if (can_lose_one(tiers, level))
             tighten(tiers, level);
     for (int level = TIER_REGION; level < TIER_DEVICE; level++)
-        if (domains_with_weight(tiers, level) < QUORUM_DOMAINS)
+        if (!can_lose_one(tiers, level))
             tighten(tiers, level);
 
     for (uint32_t i = 0; i < tiers->level[TIER_DEVICE]; i++)

@@ -122,6 +122,23 @@ struct ring_tolerance ring_tolerance(const struct ring *ring, unsigned losses,
     return result;
 }
 
+bool ring_needs_zone(const struct ring *ring, unsigned losses, uint32_t region, uint32_t zone)
+{
+    const struct ring_device place = {.region = region, .zone = zone};
+    struct holders holders;
+
+    for (uint32_t partition = 0; partition < ring_partitions(ring); partition++) {
+        uint32_t lost = 0; /* A bit for each replica. */
+
+        find_holders(ring, partition, NULL, &holders);
+        for (unsigned i = 0; i < holders.count; i++)
+            lost |= (uint32_t)ring_same_domain(holders.device[i], &place, RING_ZONE) << holders.slot[i];
+        if ((unsigned)__builtin_popcount(lost) > losses)
+            return true;
+    }
+    return false;
+}
+
 struct ring_tolerance ring_tolerance_both(struct ring_tolerance a, struct ring_tolerance b)
 {
     for (enum ring_domain kind = RING_REGION; kind < RING_DOMAINS; kind++)

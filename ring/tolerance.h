@@ -17,6 +17,7 @@ struct ring_drives {
     bool (*up)(void *ctx, uint16_t id);
     uint64_t (*size_bytes)(void *ctx, uint16_t id);  /* 0: unknown. */
     uint64_t (*file_system)(void *ctx, uint16_t id); /* Drives with the same share one space. 0: its own. */
+    uint32_t zone_out; /* The room that the witness has given up (ring/rooms.h); 0: none. */
 };
 
 struct ring_tolerance {
@@ -50,6 +51,9 @@ int ring_capacity(const struct ring *ring, const struct ring_drives *drives, str
  * the ring's drives make necessary. A rebalance with BUILDER_OVERLOAD_AUTO brings it to 0. Fails with
  * -ENOMEM, or -E_UNAVAILABLE (fewer drives with weight than replicas). */
 int ring_undispersed(const struct ring *ring, uint32_t *ret_partitions);
+
+/* Would some partition lose more than 'losses' replicas with this zone? */
+bool ring_needs_zone(const struct ring *ring, unsigned losses, uint32_t region, uint32_t zone);
 
 bool ring_same_domain(const struct ring_device *a, const struct ring_device *b, enum ring_domain kind);
 #endif

@@ -13,6 +13,7 @@
 #include "admin/backup/control/control_backups.h"
 #include "admin/health/disk_maintenance.h"
 #include "admin/policies/growth.h"
+#include "admin/policies/two_rooms.h"
 #include "admin/handlers.h"
 #include "admin/health/health.h"
 #include "admin/health/host_calls.h"
@@ -100,6 +101,7 @@ const struct admin_call admin_calls[] = {
     {GET(NULL, NULL, plain_http_show_own), AT(NODE, "plain-http")},
     {POST("/cluster/add-policy", NULL, cluster_add_policy), .members = {M("name", TEXT, ADMIN_REQUIRED)}},
     {POST("/cluster/raise-metadata", NULL, growth_raise_metadata), .members = {M("policy", TEXT, ADMIN_REQUIRED)}},
+    {POST("/cluster/two-rooms", NULL, two_rooms_call), .members = {M("apply", FLAG, 0), M("keep", LIST, 0)}},
     {POST("/cluster/set-default", NULL, growth_set_default), .members = {M("policy", TEXT, ADMIN_REQUIRED)}},
     {POST("/cluster/remove-policy", NULL, growth_remove_policy), .members = {M("policy", TEXT, ADMIN_REQUIRED), M("to", TEXT, 0)}},
     {GET("/volume-backups", "/volume-backups", volume_backups_known), .members = {M("id", TEXT, 0), M("target", TEXT, 0)}},

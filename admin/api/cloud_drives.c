@@ -4,6 +4,7 @@
 #include "admin/handlers.h"
 #include "cluster/drive_classes.h"
 #include "cluster/drives/erase.h"
+#include "cluster/rooms.h"
 
 enum { BRING_MS = 60000, LOOK_MS = 20 };
 
@@ -89,6 +90,8 @@ WAITS static int record_drives(struct cloud *cloud, const struct new_member *all
     uint64_t sizes[MEMBER_DRIVES_MAX], left;
     int rc = drive_class ? drive_class_check(drive_class, err) : 0;
 
+    if (rooms_is_witness(cloud))
+        return error_set(err, -E_CONFLICT, "a witness has one drive; 'ringstack repair replace' replaces that");
     fresh.by_size = all->by_size;
     fresh.weight_per_byte = cluster_weight_per_byte(cloud);
     for (uint32_t i = 0; i < all->drive_count && rc == 0; i++) {

@@ -16,11 +16,13 @@
 #include "cluster/members/cluster_etcd.h"
 #include "admin/api/cluster_replace.h"
 #include "admin/api/join_cpu.h"
+#include "admin/api/join_place.h"
 #include "admin/api/operator.h"
 #include "admin/services.h"
 #include "cluster/members/access.h"
 #include "base/json.h"
 #include "base/release.h"
+#include "cluster/rooms.h"
 #include "identity/token.h"
 
 enum { PLACE_MAX = 65535 };
@@ -99,7 +101,7 @@ static int read_joining(const json_t *request, struct joining *j, struct new_mem
     json_t      *drives = NULL;
     json_error_t why;
 
-    *j = (struct joining) { .host = "", .region = 1, .zone = 1, .weight = MEMBER_WEIGHT };
+    *j = (struct joining) { .host = "", .region = 1, .weight = MEMBER_WEIGHT };
     if (json_unpack_ex((json_t *)(uintptr_t)request, &why, 0, "{s:s, s:s, s:s, s:s, s?s, s?i, s?i, s?i, s?o}", "token", &j->token, "request", &j->csr,
                        "address", &j->address, "roles", &j->roles, "host", &j->host, "region", &j->region, "zone", &j->zone, "weight", &j->weight,
                        "drives", &drives) != 0)
@@ -108,7 +110,7 @@ static int read_joining(const json_t *request, struct joining *j, struct new_mem
         return error_set(err, -E_SYNTAX, "address '%.60s' is not HOST:PORT", j->address);
     if (strlen(j->host) > 60 || strspn(j->host, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:") != strlen(j->host))
         return error_set(err, -E_SYNTAX, "the host name is too long, or has characters other than letters, digits, '.', '-' and '_'");
-    if (j->region < 1 || j->region > PLACE_MAX || j->zone < 1 || j->zone > PLACE_MAX || j->weight < 0 || j->weight > MEMBER_WEIGHT_MAX)
+    if (j->region < 1 || j->region > PLACE_MAX || j->zone < 0 || (j->zone > PLACE_MAX && j->zone != RING_WITNESS_ZONE) || j->weight < 0 || j->weight > MEMBER_WEIGHT_MAX)
         return error_set(err, -E_LIMIT, "region and zone are 1 to %d, weights 0 to %d", PLACE_MAX, MEMBER_WEIGHT_MAX);
     int rc = member_drives(drives, j->drives, err);
     if (rc)
@@ -226,6 +228,8 @@ WAITS static int admit(struct cloud *cloud, const json_t *request, uint32_t dead
     if (rc == 0)
         rc = check_release(request, err);
     if (rc == 0)
+        rc = join_place(cloud, &member, dead, err);
+    if (rc == 0)
         rc = read_compute(cloud, request, &member, err);
     member.node.serial = serial;
     if (rc == 0)
@@ -243,7 +247,8 @@ WAITS static int admit(struct cloud *cloud, const json_t *request, uint32_t dead
     rc = add_member(cloud, &member, dead, json_is_true(json_object_get(request, "force")), err);
     if (rc == 0)
         rc = certificates_sign(plan, &member.node, certificates_validity(cloud), j.csr, &cert, err);
-    if (rc == 0 && (member.node.roles & NODE_CONTROL))   /* So that others can join when this machine is lost. It could read all secrets anyway. */
+    /* So that others can join when this machine is lost. A witness stands outside of the rooms, where it is more easily stolen. */
+    if (rc == 0 && (member.node.roles & NODE_CONTROL) && !node_is_witness(&member.node))
         rc = certificates_read(cloud->plan->data, "ca-key.pem", &key, err);
     if (rc == 0) {
         bool own_files = plan->etcd.ca_file && strcmp(plan->etcd.ca_file, plan->rpc_ca) != 0;

@@ -8,6 +8,7 @@
 #include "admin/api/departure.h"
 #include "admin/handlers.h"
 #include "admin/services.h"
+#include "cluster/rooms.h"
 #include "compute/server/architecture.h"
 
 static int check_drives_gone(const struct cloud_plan *plan, struct error *err)
@@ -53,6 +54,10 @@ static int change_record(const struct cloud *cloud, Rs__ClusterNode *record, uin
     uint32_t gained = roles & ~record->roles;
     int rc = 0;
 
+    if (node_is_witness(record))
+        return error_set(err, -E_CONFLICT, "the roles of a witness cannot change");
+    if (record->roles & ~roles & NODE_CONTROL && plan->etcd_own && !departure_leaves_authority(cloud))
+        return error_set(err, -E_CONFLICT, "this is the only control node");
     if ((roles & NODE_COMPUTE) && !COMPUTE_SUPPORTED)
         return error_set(err, -E_CONFLICT, COMPUTE_UNSUPPORTED_WHY);
     if (((roles ^ record->roles) & NODE_CONTROL) && !plan->etcd_own)

@@ -14,6 +14,7 @@
 #include "admin/health/health.h"
 #include "cluster/release.h"
 #include "cluster/ring_report.h"
+#include "cluster/rooms.h"
 #include "proto/cluster.pb-c.h"
 
 static uint32_t list_rings(const struct cloud *cloud, struct named_ring rings[POLICIES_MAX + CLOUD_INDEX_RINGS_MAX])
@@ -70,6 +71,10 @@ static json_t *node_json(struct cloud *cloud, uint32_t place)
                              roles_json(v.roles), "up", v.up, "ready", v.up && v.ready, "since", time_json(v.since_ms), "started",
                              time_json(v.started_ms), "version", v.version);
     json_object_set_new(json, "name", json_string(machine_name(cloud, node->id)));
+    if (node_is_witness(node->record))
+        json_object_set_new(json, "witness", json_true());
+    else if (node->record)
+        json_object_set_new(json, "zone", json_integer(node->record->zone));
     json_object_set_new(json, "commit", json_string(v.commit));
     if (json && v.trip_ns) {
         json_object_set_new(json, "clock_offset_ms", json_real((double)v.offset_ns / 1e6));

@@ -11,6 +11,7 @@
 #include "cluster/members/certificates.h"
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/members/cluster_members.h"
+#include "cluster/rooms.h"
 #include "control/pages.h"
 #include "proto/server.pb-c.h"
 #include "storage/node/device_erase.h"
@@ -130,12 +131,13 @@ int departure_check(struct cloud *cloud, uint32_t node, uint32_t roles, struct e
     return rc;
 }
 
-static bool has_other_control_node(const struct cloud *cloud)
+bool departure_leaves_authority(const struct cloud *cloud)
 {
     for (uint32_t i = 0; i < cloud->plan->node_count; i++) {
         const Rs__ClusterNode *record = cloud->plan->nodes[i].record;
 
-        if (record && !record->left && record->id != cloud->plan->node_id && (record->roles & NODE_CONTROL))
+        if (record && !record->left && record->id != cloud->plan->node_id && (record->roles & NODE_CONTROL) &&
+            !node_is_witness(record))
             return true;
     }
     return false;
@@ -154,7 +156,7 @@ WAITS static void erase_secrets(struct cloud *cloud, json_t *report)
     cloud->etcd->retired = true;
     cluster_etcd_stop(cloud);
     /* Without another control node, this may be the only key of the CA. */
-    for (size_t i = has_other_control_node(cloud) ? 0 : 1; i < sizeof secrets / sizeof secrets[0]; i++) {
+    for (size_t i = departure_leaves_authority(cloud) ? 0 : 1; i < sizeof secrets / sizeof secrets[0]; i++) {
         snprintf(folder, sizeof folder, "%s/%s", cloud->plan->data, secrets[i][0]);
         (void)device_erase_tree(cloud->env, folder, secrets[i][1], &err);
     }
@@ -173,7 +175,7 @@ WAITS static int remove_with_drives(struct cloud *cloud, uint32_t node, bool for
     int rc = cluster_check_removal(cloud, node, err);
 
     /* cluster_remove() refuses that one, and a refusal should erase nothing. */
-    if (rc == 0 && own && cloud->plan->etcd_own && cloud->plan->control && !has_other_control_node(cloud))
+    if (rc == 0 && own && cloud->plan->etcd_own && cloud->plan->control && !departure_leaves_authority(cloud))
         return error_set(err, -E_CONFLICT, "this is the only control node");
     for (uint32_t id = 0; id < RING_NONE && rc == 0; id++) {
         const Rs__ClusterDevice *drive = cloud->members->drive[id];

@@ -11,5 +11,7 @@ WAITS int departure_check(struct cloud *cloud, uint32_t node, uint32_t roles, st
  * Answers with the report of cluster/drives/erase.h. While that says "erasing", the node is still a member.
  * A node that has left erases its secrets, and adds "secrets": {"erased", "why"}. */
 WAITS int departure_call(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+/* Is there another control node than this one, with the key of the CA? The witness has none. */
+bool departure_leaves_authority(const struct cloud *cloud);
 
 #endif

@@ -22,6 +22,7 @@ enum health_level { HEALTH_OK, HEALTH_WARN, HEALTH_ERROR }; /* Also exit statuse
     X(CHECK_DATA_UNAVAILABLE, "data_unavailable") \
     X(CHECK_DATA_ENDANGERED, "data_endangered") \
     X(CHECK_DATA_DEGRADED, "data_degraded") \
+    X(CHECK_ROOM_OUT, "room_out") \
     X(CHECK_NODE_DOWN, "node_down") \
     X(CHECK_DRIVE_DOWN, "drive_down") \
     X(CHECK_DRIVE_ERRORS, "drive_errors") \
@@ -37,6 +38,8 @@ enum health_level { HEALTH_OK, HEALTH_WARN, HEALTH_ERROR }; /* Also exit statuse
     X(CHECK_GC_BACKLOG_GROWING, "gc_backlog_growing") \
     X(CHECK_DISPERSION, "dispersion") \
     X(CHECK_SINGLE_COPY, "single_copy") \
+    X(CHECK_ZONE_NEEDED, "zone_needed") \
+    X(CHECK_ZONE_CAPACITY, "zone_capacity") \
     X(CHECK_CLASS_TOO_SMALL, "class_too_small") \
     X(CHECK_REPAIR_PAUSED, "repair_paused") \
     X(CHECK_REPAIR_STALLED, "repair_stalled") \
@@ -95,7 +98,7 @@ enum health_level { HEALTH_OK, HEALTH_WARN, HEALTH_ERROR }; /* Also exit statuse
     X(KIND_ERASURE, "erasure") X(KIND_FAULT, "fault") X(KIND_FILE, "file") X(KIND_HOST, "host") \
     X(KIND_LINK, "link") X(KIND_PATH, "path") X(KIND_POLICY, "policy") X(KIND_PROBE, "probe") \
     X(KIND_RING, "ring") X(KIND_SERVICE, "service") X(KIND_TARGET, "target") X(KIND_TUNNEL, "tunnel") \
-    X(KIND_WEBHOOK, "webhook")
+    X(KIND_WEBHOOK, "webhook") X(KIND_ZONE, "zone")
 /* Tenants' resources, of which a cluster has any number. */
 #define TENANT_KINDS(X) \
     X(KIND_BACKUP, "backup") X(KIND_BUCKET, "bucket") X(KIND_DISK, "disk") X(KIND_IAM, "iam") \

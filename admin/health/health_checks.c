@@ -384,6 +384,7 @@ void health_judge(struct cloud *cloud, const struct health_facts *facts, struct 
     check_acme(&j);
     health_check_upkeep(&j);
     health_check_machines(&j);
+    health_check_zones(&j);
     health_check_disks(&j);
     health_check_actions(&j);
     health_check_scrub(&j);

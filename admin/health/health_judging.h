@@ -41,6 +41,7 @@ void health_check_logins(const struct judging *j);
 void health_check_machines(const struct judging *j);
 void health_check_reach(const struct judging *j);
 void health_check_servers(const struct judging *j);
+void health_check_zones(const struct judging *j);
 /* Returns whether a control node's data directory is too full for the control store. */
 bool health_check_data_directories(const struct judging *j);
 

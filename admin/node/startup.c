@@ -118,6 +118,8 @@ static int start_clients_of(struct cloud_loop *loop, void *arg)
     blob_client_region(loop->blobs, own_region(cloud->plan));
     row_client_follow(loop->rows, loop->rings);
     row_client_devices(loop->rows, cloud->directory.device_up, cloud);
+    row_client_rooms(loop->rows, cloud->directory.rooms);
+    storage_service_follow(loop->service, &cloud->directory);
     row_sync_follow_version(loop->rows, is_upgraded, cloud);
     return 0;
 }

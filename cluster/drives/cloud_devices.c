@@ -7,6 +7,7 @@
 #include "cluster/drives/drives.h"
 #include "cluster/drive_classes.h"
 #include "cluster/drives/healing.h"
+#include "cluster/rooms.h"
 
 #define LOOK_MS 100
 #define PATIENCE_MS 5000      /* Of a proxy that starts, with devices that it could do without. */
@@ -172,7 +173,7 @@ void cloud_directory_init(struct cloud *cloud)
 {
     cloud->directory = (struct blob_directory) { .ctx = cloud, .policy = find_policy, .ring = find_ring, .device_up = is_up,
                                                  .device_full = is_full, .hard_disk = is_hard_disk, .device_late = suspicion_drive_late,
-                                                 .device_room = find_room, .device_told_space = note_space };
+                                                 .device_room = find_room, .device_told_space = note_space, .rooms = &cloud->rooms->known };
 }
 
 /* Devices that every policy can do without. */

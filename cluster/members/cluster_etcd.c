@@ -27,6 +27,7 @@
 #include "cluster/member_text.h"
 #include "cluster/ring_file.h"
 #include "cluster/members/access.h"
+#include "cluster/members/etcd_leader.h"
 #include "control/store.h"
 
 #define PROGRAM "/usr/bin/etcd"
@@ -472,6 +473,7 @@ WAITS static int tend(void *arg)
             log_error("control.etcd_ended", "why=\"%s\"", err.text);
     }
     cloud->etcd->votes = cloud->etcd->votes || promote(cloud);
+    etcd_leader_leave_witness(cloud);
     return 0;
 }
 

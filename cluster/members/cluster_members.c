@@ -13,6 +13,7 @@
 #include "cluster/members/access.h"
 #include "cluster/members/roster.h"
 #include "cluster/policy_fit.h"
+#include "cluster/rooms.h"
 #include "control/large_value.h"
 #include "control/pages.h"
 #include "control/steward.h"
@@ -277,7 +278,7 @@ static struct muster muster(const struct cloud *cloud)
         uint32_t drives = 0;
         for (uint32_t j = 0; j < plan->device_count; j++)
             drives += plan->devices[j].node == plan->nodes[i].id;
-        if (drives == 0 || !plan->nodes[i].record || plan->nodes[i].record->left)
+        if (drives == 0 || !plan->nodes[i].record || plan->nodes[i].record->left || node_is_witness(plan->nodes[i].record))
             continue;
         m.machines++;
         m.drives += drives;

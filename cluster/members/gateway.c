@@ -11,6 +11,7 @@
 #include "cluster/member_text.h"
 #include "cluster/ring_file.h"
 #include "cluster/members/access.h"
+#include "cluster/rooms.h"
 #include "control/guard.h"
 
 #define KEPT_NAME "control-nodes" /* A line for each: "ID ADDRESS". */
@@ -61,7 +62,7 @@ void gateway_keep(struct cloud *cloud)
     for (uint32_t id = 1; id <= cloud->members->last_node && size < sizeof text; id++) {
         const Rs__ClusterNode *record = access_record(cloud, id);
 
-        if (record && !record->left && (record->roles & NODE_CONTROL))
+        if (record && !record->left && (record->roles & NODE_CONTROL) && !node_is_witness(record))
             size += (size_t)snprintf(text + size, sizeof text - size, "%u %s\n", id, record->address);
     }
     if (size == 0 || size >= sizeof text || strcmp(text, kept) == 0)
@@ -77,7 +78,7 @@ bool gateway_is_one(const struct cloud *cloud, uint32_t place)
 {
     const struct cloud_node *node = &cloud->plan->nodes[place];
 
-    if (node->id == cloud->plan->node_id)
+    if (node->id == cloud->plan->node_id || node_is_witness(node->record))
         return false;
     return node->record ? !node->record->left && (node->record->roles & NODE_CONTROL)
                         : !cloud->members->known;

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "cluster/members/access.h"
 #include "cluster/members/certificates.h"
+#include "cluster/rooms.h"
 #include "cmd/node/assembly.h"
 #include "cmd/node/cloud_relay.h"
 
@@ -199,6 +200,8 @@ int cloud_hypervisor_start(struct cloud *cloud, struct error *err)
                                    .control = cloud->control,
                                    .rpc = cloud->rpc,
                                    .proxy_for = proxy_for,
+                                   .zone_of = rooms_zone_of,
+                                   .rooms = &cloud->rooms->known,
                                    .ctx = cloud};
     int rc = record_name(cloud, err);
 

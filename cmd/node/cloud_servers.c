@@ -2,6 +2,7 @@
 #include "admin/backup/recover/backups_api.h"
 #include "admin/health/usage.h"
 #include "cluster/members/access.h"
+#include "cluster/rooms.h"
 #include "cluster/version.h"
 #include "cmd/node/assembly.h"
 #include "compute/backup/recovery.h"
@@ -37,6 +38,7 @@ int cloud_servers_start(struct cloud *cloud, struct error *err)
         .policy_count = POLICIES_MAX,   /* It looks for the default, which may be one that is added later. */
         .console_port = cloud_port(cloud->plan, RANK_CONSOLE), .tls = cloud->process->tls != NULL, .client_tls = cloud->process->rpc_client_tls, .console_page = cloud_console_page,
         .console_url = cloud_public_url(cloud->plan, RANK_CONSOLE), .host_of = access_host_of, .ctx = cloud, .bin = &recycle_bin_steps,
+        .zone_of = rooms_zone_of, .rooms = &cloud->rooms->known,
     };
     int rc = cloud_metadata_secret(cloud, err);
 

@@ -12,6 +12,9 @@ enum host_lease_state {
     HOST_LEASE_CLOSED, /* Its gate is. */
     HOST_LEASE_LATE, /* Its gate may be open, but its node has stopped, or has not reached the control store lately. */
     HOST_LEASE_RENEWED,
+    /* Its room is out (ring/rooms.h), so its last word on other hosts does not count. */
+    HOST_LEASE_OUT,  /* Its gate may be open. */
+    HOST_LEASE_LOST, /* Its gate is closed. */
 };
 typedef enum host_lease_state (*host_lease_fn)(void *ctx, const char *host);
 

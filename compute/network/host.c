@@ -25,23 +25,24 @@ bool host_is_late(const struct neutron *neutron, const Rs__NeutronHost *host)
     return lease_of(neutron, host) == HOST_LEASE_LATE && !named_mutant("router-to-stopped");
 }
 
-bool host_takes_more(const struct mirror *mirror, const Rs__NeutronHost *host)
+/* Accepts no 'neutron'. */
+static bool is_out(const struct neutron *neutron, const Rs__NeutronHost *host)
 {
-    const Rs__NeutronAgent *agent = host_agent(host, HOST_L3);
+    enum host_lease_state state = neutron ? lease_of(neutron, host) : HOST_LEASE_NONE;
 
-    if (host->stopped && !named_mutant("router-to-stopped"))
-        return false;
-    return host_alive(host, env_wall(mirror->env) / NS_PER_US) && !host->disabled && !(agent && agent->disabled) && !host_unreachable(mirror, host);
+    return state == HOST_LEASE_OUT || state == HOST_LEASE_LOST;
 }
 
-/* Do half of the hosts accuse it, by their heartbeats from 'since_us' on? Hosts count if they live, or gave a heartbeat after 'counted_us'. */
-static bool is_accused(const struct mirror *mirror, const Rs__NeutronHost *host, int64_t since_us, int64_t counted_us)
+/* Do half of the hosts accuse it, by their heartbeats from 'since_us' on? Hosts count if they live, or gave a heartbeat after 'counted_us'.
+ * With 'neutron', the hosts of a room that is out accuse nobody. */
+static bool is_accused(const struct mirror *mirror, const struct neutron *neutron, const Rs__NeutronHost *host, int64_t since_us, int64_t counted_us)
 {
     int64_t  now_us = env_wall(mirror->env) / NS_PER_US;
     uint32_t witnesses = 0, hosts = 0;
 
     MIRROR_EACH_BY(r, mirror, NETWORK_HOST, "unreachable", host->name)
-        witnesses += host_alive(NETWORK_HOST_OF(r), now_us) && NETWORK_HOST_OF(r)->seen_at >= since_us;
+        witnesses += host_alive(NETWORK_HOST_OF(r), now_us) && NETWORK_HOST_OF(r)->seen_at >= since_us &&
+                     (!is_out(neutron, NETWORK_HOST_OF(r)) || named_mutant("room-accuses"));
     for (const struct mirror_record *r = mirror->first[NETWORK_HOST]; r && witnesses; r = r->after)
         hosts += host_alive(NETWORK_HOST_OF(r), now_us) || NETWORK_HOST_OF(r)->seen_at > counted_us;
     return host->probes && witnesses && 2 * witnesses >= hosts;
@@ -49,7 +50,18 @@ static bool is_accused(const struct mirror *mirror, const Rs__NeutronHost *host,
 
 bool host_unreachable(const struct mirror *mirror, const Rs__NeutronHost *host)
 {
-    return is_accused(mirror, host, INT64_MIN, INT64_MAX);
+    return is_accused(mirror, NULL, host, INT64_MIN, INT64_MAX);
+}
+
+bool host_takes_more(const struct neutron *neutron, const Rs__NeutronHost *host)
+{
+    const struct mirror    *mirror = &neutron->rest.mirror;
+    const Rs__NeutronAgent *agent = host_agent(host, HOST_L3);
+
+    if ((host->stopped && !named_mutant("router-to-stopped")) || is_out(neutron, host))
+        return false;
+    return host_alive(host, env_wall(mirror->env) / NS_PER_US) && !host->disabled && !(agent && agent->disabled) &&
+           !is_accused(mirror, neutron, host, INT64_MIN, INT64_MAX);
 }
 
 /* A host without the control store goes on counting itself and all that lived at its last heartbeat, and may still have most of those. */
@@ -57,7 +69,9 @@ bool host_is_cut_off(const struct neutron *neutron, const Rs__NeutronHost *host,
 {
     bool closed = lease_of(neutron, host) == HOST_LEASE_CLOSED;
 
-    return is_accused(&neutron->rest.mirror, host, since_us, closed ? INT64_MAX : host->seen_at - NETWORK_DEAD_S * INT64_C(1000000));
+    if (lease_of(neutron, host) == HOST_LEASE_LOST)   /* The other room may have fewer than half of the hosts. */
+        return true;
+    return is_accused(&neutron->rest.mirror, neutron, host, since_us, closed ? INT64_MAX : host->seen_at - NETWORK_DEAD_S * INT64_C(1000000));
 }
 
 /* After a start, or an outage of the control store, nobody is dead before hosts had time for a sign of life: else the first one that comes back
@@ -70,7 +84,7 @@ bool host_failed(const struct neutron *neutron, const Rs__NeutronHost *host, boo
         return false;
     if (ha && host_is_cut_off(neutron, host, INT64_MIN))
         return true;
-    if (lease_of(neutron, host) == HOST_LEASE_RENEWED || lease_of(neutron, host) == HOST_LEASE_LATE)
+    if (lease_of(neutron, host) == HOST_LEASE_RENEWED || lease_of(neutron, host) == HOST_LEASE_LATE || lease_of(neutron, host) == HOST_LEASE_OUT)
         return false;
     if (env_wall_stepped(mirror->env, env_now(mirror->env) - NETWORK_DEAD_S * NS_PER_S))
         return false;
@@ -164,13 +178,13 @@ json_t *neutron_routers_on(struct neutron *neutron, const char *name, size_t max
     return ids;
 }
 
-static bool may_carry(const struct mirror *mirror, const Rs__NeutronHost *host, const Rs__NeutronRouter *router)
+static bool may_carry(const struct neutron *neutron, const Rs__NeutronHost *host, const Rs__NeutronRouter *router)
 {
-    if (!host_takes_more(mirror, host))
+    if (!host_takes_more(neutron, host))
         return false;
     if (router->n_availability_zone_hints && !texts_have(router->availability_zone_hints, router->n_availability_zone_hints, host->zone))
         return false;
-    return host_reaches(mirror, host, router->gateway_network_id);
+    return host_reaches(&neutron->rest.mirror, host, router->gateway_network_id);
 }
 
 const char *host_for_router(const struct neutron *neutron, const Rs__NeutronRouter *router)
@@ -180,7 +194,7 @@ const char *host_for_router(const struct neutron *neutron, const Rs__NeutronRout
     uint64_t             least = UINT64_MAX;
 
     for (const struct mirror_record *r = mirror->first[NETWORK_HOST]; r; r = r->after) {
-        if (!may_carry(mirror, NETWORK_HOST_OF(r), router))
+        if (!may_carry(neutron, NETWORK_HOST_OF(r), router))
             continue;
         uint64_t count = mirror_count_by(mirror, ROUTER, "host", NETWORK_HOST_OF(r)->name);
         if (!host_has_feature(NETWORK_HOST_OF(r), VPN_FEATURE) && vpn_on_router(mirror, router->id))

@@ -20,7 +20,7 @@ bool host_unreachable(const struct mirror *mirror, const Rs__NeutronHost *host);
 /* It is unreachable by the others' heartbeats from 'since_us' on, and so by its own count too, or its gate is closed. */
 bool host_is_cut_off(const struct neutron *neutron, const Rs__NeutronHost *host, int64_t since_us);
 bool host_is_late(const struct neutron *neutron, const Rs__NeutronHost *host);   /* See HOST_LEASE_LATE. */
-bool host_takes_more(const struct mirror *mirror, const Rs__NeutronHost *host);   /* Routers and load balancers. */
+bool host_takes_more(const struct neutron *neutron, const Rs__NeutronHost *host);   /* Routers and load balancers. */
 /* Must what it carries move to another? 'ha': also when it is cut off. */
 bool host_failed(const struct neutron *neutron, const Rs__NeutronHost *host, bool ha);
 /* Can its agent run this? */

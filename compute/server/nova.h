@@ -39,6 +39,9 @@ struct nova_options {
     uint32_t           (*proxy_for)(void *ctx, const char *server_id);
     /* The name of the compute host that calls under this id; NULL: it is none. May be NULL. */
     const char        *(*host_of)(void *ctx, uint32_t rpc_id);
+    /* A number that tells the failure zones of nodes apart, with the zone's own number in its low 16 bits. May be NULL. */
+    uint32_t           (*zone_of)(void *ctx, uint32_t node);
+    const struct rooms  *rooms;          /* ring/rooms.h; may be NULL. */
     void                *ctx;
 };
 WAITS int  nova_start(const struct nova_options *options, struct nova **ret_nova, struct error *err);

@@ -22,6 +22,7 @@
 #define STORAGE_BLOB_H
 
 #include "base/bytes.h"
+#include "ring/rooms.h"
 #include "storage/device/policy.h"
 #include "storage/row/row.h"
 
@@ -49,6 +50,7 @@ struct blob_directory {
     bool (*device_room)(void *ctx, uint16_t device, uint64_t *ret_room, uint64_t *ret_total);
     /* News for device_room() from the answer to a write: at full speed, a nearly full drive changes between two polls. May be NULL. */
     void (*device_told_space)(void *ctx, uint16_t device, uint64_t free_bytes);
+    const struct rooms *rooms;   /* May be NULL. */
 };
 enum { BLOB_LATE_MS = 100 };
 /* For a writer that has had no answer for BLOB_LATE_MS. False: the device is out of service. */

@@ -5,7 +5,8 @@
  * on drives that have a first copy, so the extent names every drive of the blob. The blob keeps its code. Repair sends the
  * fragments home like any handoff, and drops the others once all are there. */
 #include "base/mutant.h"
-#include "storage/blob/blob_private.h"
+#include "storage/blob/blob_layout.h"
+#include "storage/blob/blob_rooms.h"
 
 /* A copy that the promise does not need leaves so much of its drive free. */
 enum {
@@ -41,7 +42,7 @@ static bool region_is_one_host(const struct blob_places *places)
 
 const struct blob_promise *blob_places_promise(struct blob_places *places)
 {
-    struct ring_drives drives = {.ctx = places, .up = is_up};
+    struct ring_drives drives = {.ctx = places, .up = is_up, .zone_out = blob_room_out(places->client)};
     struct blob_promise now =
         blob_promise_of(places->ring, places->partition, policy_losses(places->policy), &drives);
 
@@ -50,6 +51,10 @@ const struct blob_promise *blob_places_promise(struct blob_places *places)
     /* An asynchronous policy accepts the loss of the writer's region, also where that is a single host. */
     if (places->defers && now.domains[RING_HOST] && region_is_one_host(places))
         now.domains[RING_HOST] = 0;
+    if (drives.zone_out != places->zone_out && !named_mutant("room-stays-out"))
+        places->promise = now;
+    places->zone_out = drives.zone_out;
+    places->unsent |= blob_places_excused(places);
     for (enum ring_domain kind = RING_REGION; kind < RING_DOMAINS; kind++)
         if (now.domains[kind] < places->promise.domains[kind])
             places->promise.domains[kind] = now.domains[kind];
@@ -69,9 +74,7 @@ static struct ring_layout layout_of(const struct blob_places *places)
 
 static bool lacks_majority(const struct blob_places *places)
 {
-    int copies = __builtin_popcount(blob_places_fragments(places));
-
-    return !places->policy->erasure && copies <= policy_fragments(places->policy) / 2;
+    return !places->policy->erasure && !blob_layout_has_quorum(places);
 }
 
 bool blob_places_suffice(struct blob_places *places)
@@ -123,9 +126,14 @@ static bool add_second_copy(struct blob_places *places)
 
 bool blob_places_complete(struct blob_places *places)
 {
-    for (uint32_t f = 0; f < policy_fragments(places->policy); f++)
-        if (!(places->alive >> f & 1) && !blob_place_anew(places, f, NULL) && places->policy->erasure)
+    uint64_t settled = places->alive | blob_places_excused(places);
+
+    for (uint32_t f = 0; f < policy_fragments(places->policy); f++) {
+        if (settled >> f & 1 || (places->unsent >> f & 1 && blob_place_home(places, f)))
+            continue;
+        if (!blob_place_anew(places, f, NULL) && places->policy->erasure)
             blob_place_shared(places, f, NULL);
+    }
     if (lacks_majority(places))
         return false;
     while (!blob_places_suffice(places))

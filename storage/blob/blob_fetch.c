@@ -8,7 +8,7 @@
 
 #include "base/counter.h"
 #include "base/progress.h"
-#include "storage/blob/blob_private.h"
+#include "storage/blob/blob_rooms.h"
 #include "storage/device/device.h"
 
 COUNTER(blob_reads_degraded, "Segments and ranges that were decoded because a data fragment was missing or late.");
@@ -79,7 +79,7 @@ static uint32_t cost_of(struct blob_client *client, const struct ring_device *de
 {
     if (pace_slow(client->paces, device->id))
         return UINT32_MAX - 1;
-    if (blob_far(client, device))
+    if (blob_distant(client, device))
         return UINT32_MAX - 2;
     _Atomic uint32_t *queue = size <= SEEK_BOUND_BYTES ? queue_of(client, device->id) : NULL;
     return (queue ? 2 * atomic_load(queue) : 0) + (device->node != rpc_node(client->rpc));
@@ -126,7 +126,7 @@ static int ask(struct blob_client *client, struct rpc_fan *fan, uint32_t tag, co
 
     if (!device)
         return -E_UNAVAILABLE;
-    if (f->blob.erasure && !blob_far(client, device) && pace_slow(client->paces, device->id)) {
+    if (f->blob.erasure && !blob_distant(client, device) && pace_slow(client->paces, device->id)) {
         pace_look(client->paces, device->id, &(struct pace_view) { 0 });   /* Lets the verdict end. */
         return -E_UNAVAILABLE;
     }

@@ -1,12 +1,14 @@
 /* storage/blob/blob_layout.c - see blob_layout.h. */
 #include "storage/blob/blob_layout.h"
 
+#include "storage/blob/blob_rooms.h"
+
 bool blob_layout_has_quorum(const struct blob_places *at)
 {
     uint32_t placed = (uint32_t)__builtin_popcount(blob_places_fragments(at));
-    uint32_t all = policy_fragments(at->policy);
+    uint32_t all = policy_fragments(at->policy) - (uint32_t)__builtin_popcount(blob_places_excused(at));
 
-    return at->policy->erasure ? placed == all : placed > all / 2;
+    return at->policy->erasure ? placed >= all : placed > all / 2;
 }
 
 /* After blob_place(), which has given 'placed' fragments a drive of their own. */

@@ -4,8 +4,8 @@
  * home later (mend.h). A writer of an asynchronous policy uses that on purpose for what belongs in other regions, as Swift's write
  * affinity does. */
 #include "base/record.h"
-#include "storage/blob/blob_private.h"
 #include "storage/blob/blob_room.h"
+#include "storage/blob/blob_rooms.h"
 #include "storage/device/device.h"
 
 void blob_note_full(struct blob_client *client, uint16_t device)
@@ -29,7 +29,7 @@ static const struct ring_device *usable(const struct blob_client *client, const 
 
     if (!device || !client->directory.device_up(client->directory.ctx, id) || (demand >= BLOB_TAKES && blob_is_full(client, id)))
         return NULL;
-    return demand == BLOB_QUICK && !blob_far(client, device) && pace_slow(client->paces, id) ? NULL : device;
+    return demand == BLOB_QUICK && !blob_distant(client, device) && pace_slow(client->paces, id) ? NULL : device;
 }
 
 static bool is_among(const uint16_t *device, uint32_t count, uint16_t id)
@@ -223,6 +223,18 @@ bool blob_place_anew(struct blob_places *p, uint32_t slot, const struct blob_bre
            (p->use_reserve && place_on_unused(p, slot, (struct choice) { .demand = BLOB_UP, .breach = breach }));
 }
 
+bool blob_place_home(struct blob_places *p, uint32_t slot)
+{
+    struct ring_set set;
+
+    ring_lookup(p->ring, p->partition, &set);
+    const struct ring_device *home = primary(p->client, p->ring, &set, p->fragment[slot], BLOB_TAKES);
+    if (!home || has_failed(p, home->id) || held_by(p, home->id))
+        return false;
+    blob_place_at(p, slot, home);
+    return true;
+}
+
 /* The ring's own devices come first: every release's readers look there for any fragment. */
 static bool place_on_used(struct blob_places *p, uint32_t slot, struct choice c)
 {
@@ -252,8 +264,10 @@ uint32_t blob_place(struct blob_places *p, enum blob_demand demand)
     ring_lookup(p->ring, p->partition, &set);
     for (uint32_t i = 0; i < p->count; i++)
         blob_place_at(p, i, primary(p->client, p->ring, &set, i, demand));
+    uint32_t excused = blob_places_excused(p);
+    p->unsent |= excused;
     for (uint32_t i = 0; i < p->count; i++) {
-        if (p->alive >> i & 1)
+        if ((p->alive | excused) >> i & 1)
             continue;
         const struct ring_device *slow = demand == BLOB_QUICK ? primary(p->client, p->ring, &set, i, BLOB_TAKES) : NULL;
         if (!place_on_unused(p, i, (struct choice) { .demand = demand, .slow = slow }))

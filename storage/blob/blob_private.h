@@ -101,6 +101,8 @@ struct blob_places {
     bool                      defers;                    /* Other regions get their fragments later, so only hosts and drives count. */
     bool                      use_reserve;               /* Full devices count too, after the others. */
     struct blob_promise       promise;                   /* The lowest since the blob was begun; see blob_places_promise(). */
+    uint32_t                  zone_out;                  /* The room that was out for that promise; another verdict begins it anew. */
+    uint32_t                  unsent;                    /* Bit per fragment that was left out, although its drive did not fail. */
     uint32_t                  count;
     uint64_t                  alive;                     /* Bit per slot: it has a device, and all its calls so far went well. */
     uint8_t                   fragment[BLOB_SLOTS_MAX];
@@ -130,6 +132,8 @@ uint32_t blob_place(struct blob_places *places, enum blob_demand demand);
 uint32_t blob_place_near(struct blob_places *places);
 /* Gives a slot that is not alive a device that has no fragment, outside of 'breach' (may be NULL). False: there is none. */
 bool     blob_place_anew(struct blob_places *places, uint32_t slot, const struct blob_breach *breach);
+/* Gives such a slot the drive where its fragment belongs, if that has not failed and has no other. */
+bool     blob_place_home(struct blob_places *places, uint32_t slot);
 /* The same with a device that has other fragments. */
 bool     blob_place_shared(struct blob_places *places, uint32_t slot, const struct blob_breach *breach);
 void     blob_place_at(struct blob_places *places, uint32_t slot, const struct ring_device *device);   /* NULL: nowhere. */

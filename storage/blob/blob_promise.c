@@ -3,6 +3,7 @@
 
 #include <assert.h>
 
+#include "ring/rooms.h"
 #include "storage/device/mutant.h"
 
 /* With fewer hosts, zones or regions, the loss of one takes the metadata's majority, so none is promised. */
@@ -25,6 +26,31 @@ static bool has_enough_domains(const struct ring *ring, enum ring_domain kind)
     return count == DOMAINS_MIN;
 }
 
+/* The set's drives as they will be, but for those in 'zone_out' and, without that room, the witness. 'drives' NULL: all are up. */
+static struct ring_layout layout_of(const struct ring *ring, const struct ring_set *set, uint32_t losses,
+                                    uint32_t zone_out, const struct ring_drives *drives)
+{
+    struct ring_layout layout = {.needed = set->count > losses ? set->count - losses : 1};
+
+    for (uint32_t slot = 0; slot < set->count; slot++) {
+        uint16_t id = set->joining[slot] != RING_NONE ? set->joining[slot] : set->device[slot];
+        const struct ring_device *drive = ring_device(ring, id);
+
+        if (zone_out && (drive->zone == zone_out || ring_is_witness(drive)))
+            continue;
+        if (!drives || drives->up(drives->ctx, id))
+            ring_layout_add(&layout, drive, UINT32_C(1) << slot);
+    }
+    return layout;
+}
+
+bool blob_promise_covers_rooms(const struct ring *ring, const struct ring_set *set, uint32_t losses)
+{
+    struct ring_layout whole = layout_of(ring, set, losses, 0, NULL);
+
+    return ring_layout_tolerates(&whole, RING_ZONE, 1) > 0;
+}
+
 struct blob_promise blob_promise_of(const struct ring *ring, uint32_t partition, uint32_t losses,
                                     const struct ring_drives *drives)
 {
@@ -32,14 +58,11 @@ struct blob_promise blob_promise_of(const struct ring *ring, uint32_t partition,
     struct ring_set set;
 
     ring_lookup(ring, partition, &set);
-    struct ring_layout whole = {.needed = set.count > losses ? set.count - losses : 1}, now = whole;
-    for (uint32_t slot = 0; slot < set.count; slot++) {
-        uint16_t id = set.joining[slot] != RING_NONE ? set.joining[slot] : set.device[slot];
-
-        ring_layout_add(&whole, ring_device(ring, id), UINT32_C(1) << slot);
-        if (drives->up(drives->ctx, id))
-            ring_layout_add(&now, ring_device(ring, id), UINT32_C(1) << slot);
-    }
+    uint32_t out = drives->zone_out && blob_promise_covers_rooms(ring, &set, losses) ? drives->zone_out : 0;
+    struct ring_layout whole = layout_of(ring, &set, losses, out, NULL);
+    struct ring_layout now = layout_of(ring, &set, losses, out, drives);
+    if (out) /* The room that is left has no redundancy to spare, so one of its drives counts as that. */
+        whole.needed = now.needed = whole.count > 1 ? whole.count - 1 : 1;
     for (enum ring_domain kind = RING_REGION; kind < RING_DOMAINS; kind++) {
         if (ring_layout_tolerates(&whole, kind, 1) == 0 ||
             (kind != RING_DRIVE && !has_enough_domains(ring, kind)))

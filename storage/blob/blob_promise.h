@@ -11,9 +11,13 @@ struct blob_promise {
 };
 
 /* For a partition of a policy that tolerates 'losses' drives: what its own drives tolerate now, and at least one domain
- * of each kind that they tolerate when all are up. So data written during an outage survives the next one. */
+ * of each kind that they tolerate when all are up. So data written during an outage survives the next one.
+ * While a room is out, the same holds of the drives in the other room alone. */
 struct blob_promise blob_promise_of(const struct ring *ring, uint32_t partition, uint32_t losses,
                                     const struct ring_drives *drives);
+
+/* Do the set's own drives survive the loss of a zone? A cloud of two rooms then promises that. */
+bool blob_promise_covers_rooms(const struct ring *ring, const struct ring_set *set, uint32_t losses);
 
 bool blob_promise_kept(const struct blob_promise *promise, const struct ring_layout *layout);
 

@@ -21,7 +21,7 @@
 #include "base/log.h"
 #include "base/progress.h"
 #include "storage/blob/blob_cache.h"
-#include "storage/blob/blob_private.h"
+#include "storage/blob/blob_rooms.h"
 #include "storage/blob/blob.h"
 #include "storage/blob/blob_resume.h"
 #include "storage/device/device.h"
@@ -196,7 +196,7 @@ static int64_t distance(struct blob_reader *r, const struct segment_read *s, uin
 
     if (!device || !d->device_up(d->ctx, at))
         return INT64_MAX;
-    if (blob_far(r->client, device))
+    if (blob_distant(r->client, device))
         return FAR + rpc_latency(r->client->rpc, device->node) / NS_PER_MS;
     if (pace_slow(r->client->paces, at))
         return SLOW;

@@ -2,7 +2,7 @@
  *
  * The writer no longer has the bytes, so they are read back from the other drives. Leaving it to repair would not do:
  * the blob would tolerate less than is promised meanwhile, and a drive that is full stays full. */
-#include "storage/blob/blob_private.h"
+#include "storage/blob/blob_rooms.h"
 
 enum { ROUNDS_MAX = 8 };
 
@@ -68,6 +68,18 @@ static bool plan(const struct blob_recopy *job)
     return blob_places_suffice(places) || blob_places_complete(places);
 }
 
+WAITS static bool plan_in_time(const struct blob_recopy *job)
+{
+    struct blob_places durable = *job->places;
+
+    if (plan(job))
+        return true;
+    if (lacks_room(job->places) || !blob_await_verdict(job->client, job->deadline))
+        return false;
+    *job->places = durable;
+    return plan(job);
+}
+
 WAITS int blob_recopy(const struct blob_recopy *job, struct error *err)
 {
     struct blob_places *places = job->places;
@@ -78,7 +90,7 @@ WAITS int blob_recopy(const struct blob_recopy *job, struct error *err)
         struct error why = {0};
 
         blob_places_list(places, job->extent->devices);
-        if (!plan(job))
+        if (!plan_in_time(job))
             break;
         if (places->alive == durable)
             return 0;

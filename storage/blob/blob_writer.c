@@ -25,6 +25,7 @@
 #include "storage/blob/blob_lifetime.h"
 #include "storage/blob/blob_resume.h"
 #include "storage/blob/blob_room.h"
+#include "storage/blob/blob_rooms.h"
 #include "storage/blob/blob_segment.h"
 #include "storage/device/device.h"
 #include "storage/device/mutant.h"
@@ -74,6 +75,7 @@ struct flight {
     struct rpc_fan       fan;
     int64_t              sent_at;
     uint64_t             asked;     /* Bit per slot, not yet answered. */
+    struct blob_relay    relay;
     size_t               bytes;
 };
 
@@ -177,6 +179,10 @@ WAITS static int place_or_wait(struct blob_writer *w, struct run *run)
                                        .defers = w->policy.async && !w->id_given };
     int                      rc = blob_layout_choose(&run->at, &rules, &run->deferred);
 
+    if (rc == -E_UNAVAILABLE && blob_await_verdict(w->client, w->deadline)) {
+        blob_places_init(&run->at, w->client, w->ring, &w->policy, run->id);
+        rc = blob_layout_choose(&run->at, &rules, &run->deferred);
+    }
     while (rc == -ENOSPC && waits_for_room(w) && blob_await_room(w->client, &run->at, w->deadline)) {
         blob_places_init(&run->at, w->client, w->ring, &w->policy, run->id);
         rc = blob_layout_choose(&run->at, &rules, &run->deferred);
@@ -235,6 +241,8 @@ static bool can_go_on(const struct blob_writer *w, const struct run *run)
         return true;
     if (w->shape.erasure || !run->at.alive || mutant(MUTANT_MINORITY_GIVES_UP))
         return false;
+    if (rooms_exist(w->client->directory.rooms))   /* blob_recopy() waits for the witness's verdict. */
+        return true;
     struct blob_places later = run->at;
     return blob_places_complete(&later);
 }
@@ -263,7 +271,8 @@ static struct rpc_message *chunk_message(struct blob_writer *w, struct run *run,
  * segment, or there is no other device. */
 static bool move(struct blob_writer *w, struct run *run, struct rpc_fan *fan, const struct blob_segment *s, uint32_t slot, int code)
 {
-    if (!s || run->moves == MOVES_MAX || w->failed || w->mends || slot >= shape_fragments(&w->shape))
+    if (!s || run->moves == MOVES_MAX || w->failed || w->mends || slot >= shape_fragments(&w->shape) ||
+        blob_places_excused(&run->at) >> slot & 1)
         return false;
     struct blob_places at = run->at;
     blob_place_failed(&at, slot, code);
@@ -297,10 +306,38 @@ static bool is_overdue(const struct blob_writer *w, int64_t sent_at)
     return env_now(w->client->env) - sent_at >= wait_ms * NS_PER_MS + blob_extra_time(w->client);
 }
 
+/* The relay's reply has the answers of the slots behind it, in their order. */
+static void take_relayed(struct blob_writer *w, struct run *run, struct blob_relay *relay, const struct rpc_reply *reply)
+{
+    const Rs__BlobWriteReply *head = reply->message ? (const Rs__BlobWriteReply *)reply->message->head : NULL;
+
+    for (size_t i = 0; head && i < head->n_relayed && relay->behind; i++, relay->behind &= relay->behind - 1) {
+        uint32_t slot = (uint32_t)__builtin_ctzll(relay->behind);
+
+        if (head->relayed[i] == -ENOSPC)
+            blob_note_full(w->client, run->at.device[slot]);
+        if (head->relayed[i])
+            lose(w, run, slot, head->relayed[i], "");
+    }
+}
+
+/* The slots behind a relay that did not answer may lack a chunk, but their drives have not failed. */
+static void drop_unrelayed(struct blob_writer *w, struct run *run, uint64_t slots)
+{
+    struct blob_places *both[] = { &run->at, w->adds_to };
+
+    for (size_t i = 0; i < 2 && both[i]; i++) {
+        both[i]->alive &= ~slots;
+        both[i]->unsent |= (uint32_t)slots;
+    }
+    if (slots && !can_go_on(w, run))
+        give_up(w, -E_UNAVAILABLE, "the other room did not take the data");
+}
+
 /* Takes all answers of a fan. 'asked': who has not answered yet; 's': all of the blob, or NULL; 'sent_at': when they were asked.
  * Only a call that makes the blob durable tells how quick a device is. */
 WAITS static int collect(struct blob_writer *w, struct run *run, struct rpc_fan *fan, const struct blob_segment *s, uint64_t *asked,
-                         int64_t sent_at)
+                         int64_t sent_at, struct blob_relay *relay)
 {
     const struct blob_directory *d = &w->client->directory;
     const struct rpc_reply      *reply;
@@ -317,6 +354,8 @@ WAITS static int collect(struct blob_writer *w, struct run *run, struct rpc_fan 
 
             if (reply->tag >> 8 != run->moved[i])
                 continue;   /* Of a device that the fragment has left. */
+            if (relay && i == relay->slot)
+                take_relayed(w, run, relay, reply);
             if (reply->code == -ENOSPC)
                 blob_note_full(w->client, run->at.device[i]);
             if (reply->code == 0 && fan == &run->fan)
@@ -405,7 +444,7 @@ static void run_stored(struct blob_writer *w, struct run *run)
 WAITS static int sync_wait(struct blob_writer *w, struct run *run)
 {
     uint64_t asked = run->at.alive;
-    int      rc = collect(w, run, &run->fan, NULL, &asked, run->synced_at);
+    int      rc = collect(w, run, &run->fan, NULL, &asked, run->synced_at, NULL);
 
     rpc_fan_close(&run->fan);
     run_stored(w, run);
@@ -423,7 +462,9 @@ WAITS static int settle_one(struct blob_writer *w)
     while (f->segment)
         if (waitq_wait(&w->encoded_q, TASK_FOREVER))
             return give_up(w, -ECANCELED, "cancelled");
-    rc = collect(w, run, &f->fan, f->kept, &f->asked, f->sent_at);
+    collect(w, run, &f->fan, f->kept, &f->asked, f->sent_at, &f->relay);
+    drop_unrelayed(w, run, f->relay.behind);
+    rc = w->failed;
     rpc_fan_close(&f->fan);
     f->kept = blob_segment_free(f->kept);
     w->flying -= f->bytes;
@@ -494,12 +535,16 @@ WAITS static void flight_launch(struct flight *f)
         blob_segment_encode(s);
     rpc_fan_open(&f->fan, w->client->rpc, call_deadline(w));
     f->sent_at = env_now(w->client->env);
+    if (!s->sync)   /* For a blob of one segment, the second hop would cost more than the bytes. */
+        f->relay = blob_relay_plan(&run->at);
     for (uint32_t i = 0; i < run->at.count && !w->failed; i++) {
         struct rpc_message *message;
 
-        if (!(run->at.alive >> i & 1))
+        if (!((run->at.alive & ~f->relay.behind) >> i & 1))
             continue;
         message = chunk_message(w, run, s, i);
+        if (message && f->relay.behind && i == f->relay.slot && blob_relay_address(&f->relay, &run->at, message))
+            message = rpc_message_unref(message);
         if (!message) {
             lose(w, run, i, -ENOMEM, "no memory");
             continue;

@@ -117,6 +117,9 @@ static inline bool device_space_short(const struct device *device)
 /* --- The storage role of a node: its devices, served over RPC (proto/storage.proto, storage/node/service.c). --- */
 struct storage_service;
 int  storage_service_new(struct rpc *rpc, struct hlc *hlc, struct storage_service **ret_service);
+struct blob_directory;
+/* It then waits for no drive that is out of service, when it passes a chunk on. Borrows the directory. */
+void storage_service_follow(struct storage_service *service, const struct blob_directory *directory);
 /* Makes it the service of a further loop, and its rpc an end of the first one's: calls go to the loop that has their device. */
 void storage_service_join(struct storage_service *service, struct storage_service *first);
 /* On the control loop, whichever has the device. Borrowed. -E_LIMIT, -EEXIST. */

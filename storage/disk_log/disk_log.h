@@ -91,7 +91,7 @@ WAITS int disk_log_inspect(struct env *env, const char *path, disk_log_visit vis
 void disk_log_service_register(struct rpc *rpc, struct storage_service *service);
 
 /* The drives that have a virtual disk's journal. Any one of them has all that was acknowledged. */
-enum { DISK_JOURNALS_MAX = 3 };
+enum { DISK_JOURNALS = 3, DISK_JOURNALS_MAX = 4 /* With two rooms: two in each. */ };
 struct disk_journal_set {
     uint16_t policy;
     uint16_t device[DISK_JOURNALS_MAX];

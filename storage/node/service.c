@@ -8,6 +8,7 @@
 #include "base/schedule/io_queue.h"
 #include "base/loops.h"
 #include "proto/blob.pb-c.h"
+#include "storage/blob/blob_rooms.h"
 #include "storage/blob/blob_store.h"
 #include "storage/disk_log/disk_log.h"
 #include "storage/node/bulk_service.h"
@@ -26,6 +27,7 @@ struct storage_service {
     struct device *device[SERVICE_DEVICES_MAX];
     uint32_t       count;
     struct row_coordinator coordinator;
+    const struct blob_directory *directory;        /* May be NULL. */
 };
 
 static struct device *device_of(const struct storage_service *first, uint16_t id)
@@ -154,15 +156,13 @@ static int record_of(const Rs__BlobChunk *chunk, size_t length, struct volume_re
     return 0;
 }
 
-WAITS static int handle_write(void *ctx, const struct rpc_request *request, struct rpc_message *reply,
-                              struct error *err)
+WAITS static int write_chunk(void *ctx, const struct rpc_request *request, struct error *err)
 {
     const Rs__BlobWrite *head = (const Rs__BlobWrite *)request->message->head;
     struct volume_record record;
     struct blob_store   *store;
     int                  rc = find(ctx, head->device, &store, err);
 
-    (void)reply;
     if (rc == 0)
         rc = record_of(head->chunk, request->message->payload_bytes, &record, err);
     if (rc)
@@ -170,6 +170,25 @@ WAITS static int handle_write(void *ctx, const struct rpc_request *request, stru
     record.use_reserve = head->use_reserve;
     record.full_chunks = head->full_chunks;
     return blob_store_write(store, &record, request->message->parts, request->message->parts_count, head->sync);
+}
+
+WAITS static int handle_write(void *ctx, const struct rpc_request *request, struct rpc_message *reply,
+                              struct error *err)
+{
+    const struct storage_service *service = ctx;
+    const Rs__BlobWrite          *head = (const Rs__BlobWrite *)request->message->head;
+    struct rpc_fan                fan;
+
+    if (head->n_relay_to == 0)
+        return write_chunk(ctx, request, err);
+    if (!head->chunk || head->n_relay_to >= BLOB_SLOTS_MAX)
+        return error_set(err, -E_SYNTAX, "a chunk and fewer than %d drives to pass it to are expected", BLOB_SLOTS_MAX);
+    rpc_fan_open(&fan, service->rpc, request->deadline);
+    blob_relay_send(&fan, request);
+    int rc = write_chunk(ctx, request, err);
+    blob_relay_collect(&fan, request, service->directory, reply);
+    rpc_fan_close(&fan);
+    return rc;
 }
 
 static void tell_space(struct storage_service *service, uint16_t id, struct rpc_message *reply)
@@ -321,7 +340,7 @@ int storage_service_new(struct rpc *rpc, struct hlc *hlc, struct storage_service
     s->first = s;
     s->rpc = rpc;
     s->hlc = hlc;
-    rpc_register(rpc, METHOD_BLOB_WRITE, "blob-write", &rs__blob_write__descriptor, NULL, handle_write, s);
+    rpc_register(rpc, METHOD_BLOB_WRITE, "blob-write", &rs__blob_write__descriptor, &rs__blob_write_reply__descriptor, handle_write, s);
     rpc_register(rpc, METHOD_BLOB_SYNC, "blob-sync", &rs__blob_sync__descriptor, &rs__blob_sync_reply__descriptor, handle_sync, s);
     rpc_register(rpc, METHOD_BLOB_READ, "blob-read", &rs__blob_read__descriptor, &rs__blob_read_reply__descriptor,
                  handle_read, s);
@@ -339,6 +358,11 @@ int storage_service_new(struct rpc *rpc, struct hlc *hlc, struct storage_service
     disk_log_service_register(rpc, s);
     *ret_service = s;
     return 0;
+}
+
+void storage_service_follow(struct storage_service *service, const struct blob_directory *directory)
+{
+    service->directory = directory;
 }
 
 struct storage_service *storage_service_free(struct storage_service *service)

@@ -24,7 +24,11 @@ static const struct ring *ring_of(const struct mend *mend, const struct mend_loo
 static bool is_recent(const struct mend *mend, const struct mend_look *look)
 {
     int64_t age_ms = env_wall_certain(mend->env) / NS_PER_MS - (int64_t)hlc_ms(blob_id_time(look->blob));
+    const struct rooms *rooms = mend->o.directory.rooms;
 
+    /* What was begun while a room was out may be whole, and yet in one room only. */
+    if (rooms_exist(rooms) && rooms->was_out_at && env_now(mend->env) - age_ms * NS_PER_MS < rooms->was_out_at)
+        return false;
     return look->answered == mend_all(look) && age_ms >= 0 && age_ms < mend_soon_ms(mend);
 }
 

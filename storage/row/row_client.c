@@ -116,6 +116,7 @@ static void add_member(struct row_target *target, const struct ring *ring, uint1
     target->device[target->members.count] = info ? device : RING_NONE;
     target->node[target->members.count] = info ? info->node : 0;
     target->order[target->members.count] = target->members.count;
+    row_target_place(target, target->members.count, info);
     target->members.count++;
 }
 
@@ -128,6 +129,7 @@ static void sort_order(struct row_target *target)
 
     for (uint8_t i = 0; i < target->members.count; i++) {
         cost[i] = target->node[i] == rpc_node(client->rpc) ? 0 : 1 + rpc_latency(client->rpc, target->node[i]);
+        cost[i] += row_target_distance(target, i);
         if (target->device[i] == RING_NONE)
             cost[i] = INT64_MAX;
         else if (is_bad(client, target->device[i], now))
@@ -160,7 +162,7 @@ int row_target_init(struct row_target *target, struct row_client *client, const 
     target->name = name;
     target->epoch = set.epoch;
     target->replicas = ring_replicas(ring);
-    target->joining = target->skip = target->accepted = 0;
+    target->joining = target->skip = target->accepted = target->room[0] = target->room[1] = 0;
     target->mark = 0;
     target->moved = target->stale = target->outbid = target->lift = target->met_move = false;
     target->overruled = target->copying = false;

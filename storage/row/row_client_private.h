@@ -6,6 +6,7 @@
 
 #include "proto/bulk.pb-c.h"
 #include "proto/row.pb-c.h"
+#include "ring/rooms.h"
 #include "storage/device/device.h"
 #include "storage/device/pace.h"
 #include "storage/row/row_record.h"
@@ -39,6 +40,7 @@ struct row_client {
     struct paces *paces;         /* Which devices are slow, and when a read is hedged. */
     bool      (*device_up)(void *ctx, uint16_t device);   /* NULL: not known. */
     void       *device_ctx;
+    const struct rooms *rooms;   /* May be NULL. */
     bool      (*is_upgraded)(void *ctx);   /* Has the cluster version 0.6? NULL: it has. */
     void       *upgraded_ctx;
     struct { uint16_t device; int64_t until; } bad[ROW_BAD_SLOTS];
@@ -55,6 +57,7 @@ struct row_target {
     struct row_members  members;
     uint64_t            epoch;
     uint32_t            joining;                    /* Bits: who is still being filled. */
+    uint32_t            room[ROOMS];                /* Bits: who is in that room; 0 in a cloud without two. */
     uint32_t            skip;                       /* Bits: who is not sent accepts. */
     uint32_t            accepted;                   /* Bits: who is known to have accepted the writer's last own ballot. */
     uint16_t            mark;                       /* In the tags of replies, from bit 16 on. */
@@ -88,6 +91,12 @@ WAITS int row_target_turn(const struct row_target *target, struct row_turn *turn
 
 /* Bits: replicas that have failed a request and are known to be out of service; none unless a quorum of the others answers. */
 uint32_t row_target_out(const struct row_target *target);
+
+/* row_rooms.c */
+void    row_target_place(struct row_target *target, uint8_t replica, const struct ring_device *drive);   /* Sets 'room'. Accepts no drive. */
+int64_t row_target_distance(const struct row_target *target, uint8_t replica);   /* Adds to its latency, when replicas are ordered. */
+/* After a vote is won: waits until each room has the write, or none of its replicas in service can accept any more. */
+WAITS void row_await_rooms(const struct row_target *target, const struct row_vote *vote, struct rpc_fan *fan, int64_t deadline);
 
 /* A value on its way to replicas: packed once, shared by all messages. */
 struct row_proposal {

@@ -39,6 +39,9 @@ void row_client_follow(struct row_client *client, struct row_rings *rings);
 
 /* Tells the client which devices are in service, so that it sends no writes to those that are not. */
 void row_client_devices(struct row_client *client, bool (*device_up)(void *ctx, uint16_t device), void *ctx);
+struct rooms;
+/* After that: tells it of two rooms (ring/rooms.h), which it borrows. */
+void row_client_rooms(struct row_client *client, const struct rooms *rooms);
 
 /* References the ring. One that is not newer than what is known is ignored. -EINVAL: another shape; -ENOMEM. */
 int row_rings_set(struct row_rings *rings, struct ring *ring);

@@ -170,7 +170,8 @@ WAITS static int take_in_cluster(struct row_turn *turn, const struct ring *ring,
         return 0;
     for (uint8_t i = 0; i < candidates.members.count; i++) {
         uint32_t node = candidates.node[i];
-        if (!may_coordinate(client, candidates.device[i], node))
+        bool is_witness = rooms_exist(client->rooms) && !((candidates.room[0] | candidates.room[1]) >> i & 1);
+        if (is_witness || !may_coordinate(client, candidates.device[i], node))
             continue;
         int rc = ask(turn, node, urgent, deadline);
         if (rc == 0 || rc == -ECANCELED)

@@ -124,6 +124,8 @@ WAITS int row_vote_collect(struct row_target *target, const struct row_proposal 
         bool holds = reply->code == -E_STALE && ballot_compare(highest, proposal->ballot) == 0;
         row_vote_step(&vote, replica, holds ? ROW_ANSWER_UNKNOWN : row_answer_of(reply->code, reply->sent), highest, body && body->existed);
     }
+    if (vote.fsm.now == ROW_VOTE_COMMITTED && !proposal->repair)
+        row_await_rooms(target, &vote, &fan, deadline);
     rpc_fan_close(&fan);
     if (!proposal->repair)
         target->accepted |= vote.yes;

@@ -200,6 +200,7 @@ static void send_packet(struct packet *p)
         return;
     }
     to->payload_in += p->payload_size;
+    p->net->payload[p->from][p->to] += p->payload_size;
     if (from->bytes_per_s == 0 && to->bytes_per_s == 0) {
         sim_after(sim, p->latency, arrive, p);
         return;
@@ -230,7 +231,7 @@ static void carry(struct net_sim *net, uint32_t from, uint32_t to, const struct 
     p->parts_count = frame->parts_count;
     if (rng_chance(&net->sim->rng, net->late_ppm, 1000000))
         delay += (int64_t)rng_below(&net->sim->rng, (uint64_t)net->late_ms_max * 1000 + 1) * NS_PER_US;
-    p->latency = delay;
+    p->latency = delay + net->distance_us[from][to] * NS_PER_US;
     send_packet(p);
 }
 

@@ -30,6 +30,8 @@ struct net_sim {
     struct sim     *sim;
     struct net_port port[NET_NODES_MAX];
     bool            cut[NET_NODES_MAX][NET_NODES_MAX];   /* [from][to]: frames vanish. */
+    uint32_t        distance_us[NET_NODES_MAX][NET_NODES_MAX];   /* [from][to]: adds to each frame's way. */
+    uint64_t        payload[NET_NODES_MAX][NET_NODES_MAX];       /* [from][to]: bytes that were sent. */
     uint32_t        drop_ppm, duplicate_ppm, late_ppm;
     uint32_t        late_ms_max;
     uint64_t        sent;

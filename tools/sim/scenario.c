@@ -21,7 +21,6 @@
 #include "tools/sim/motion.h"
 #include "tools/sim/outage.h"
 #include "tools/sim/site_run.h"
-#include "tools/sim/site_servers.h"
 #include "tools/sim/meter.h"
 
 COUNTER(sim_sectors_spoiled, "Simulator: sectors of volume files lost or rotted.");
@@ -535,7 +534,7 @@ void scenario_run(const struct scenario *scenario, uint64_t seed, uint32_t steps
                   struct sim_result *ret_result)
 {
     if (scenario->servers) {
-        site_servers_run(seed, steps, verbose, ret_result);
+        scenario->servers(seed, steps, verbose, ret_result);
         return;
     }
     if (scenario->whole_nodes) {

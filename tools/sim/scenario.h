@@ -19,6 +19,7 @@ enum sim_fault {
 
 struct run;
 
+struct sim_result;
 struct scenario {
     const char *name, *summary;
     struct cluster_options options;
@@ -27,7 +28,8 @@ struct scenario {
     uint32_t    think_ms;         /* Longest pause of a client between two operations; 0: 20. */
     uint32_t    calm;             /* Pauses between faults are longer by so many powers of two. */
     bool        whole_nodes;      /* tools/sim/site_run.h, which takes only the faults and steps from here. */
-    bool        servers;          /* tools/sim/site_servers.h, which takes only the steps. */
+    /* tools/sim/site_servers.h or site_rooms.h, which take only the steps. */
+    void      (*servers)(uint64_t seed, uint32_t steps, bool verbose, struct sim_result *ret_result);
     bool        deletes;          /* Rows: every third operation is a delete. */
     bool        migrates;         /* Disks: a third of the jobs are migrations. */
     uint32_t    steps;            /* Operations, unless the caller wants another number. */

@@ -22,6 +22,8 @@
 #include "tools/sim/s3_migration.h"
 #include "tools/sim/s3_uploads.h"
 #include "tools/sim/s3_versions.h"
+#include "tools/sim/site_rooms.h"
+#include "tools/sim/site_servers.h"
 #include "tools/sim/slow_repair.h"
 
 #define ROW_NODES(n, replicas)                                                                     \
@@ -594,7 +596,7 @@ const struct scenario scenarios[] = {
                      .journal_segments = 3, .volume_bytes = 1024 * 1024, .gc_ms = ROWS_REPAIR_GC_MS },
         .faults = FAULT_KILL | FAULT_POWER, .script = rows_repair_run, .keys = 1, .steps = 300, .verify = rows_verify,
     },
-    {   /* The last two: see scenario_of() in cmd/sim.c. */
+    {   /* The last three: see scenario_of() in cmd/sim.c. */
         .name = "repair-slow", .summary = "a drive is refilled, returns or joins behind a slow link, or is slow itself; a step is 1 MiB of objects",
         .options = { OBJECT_NODES(5), .timed = true, .gc_ms = 1000, .policies = { "replicated-3", "ec-2-2" } },
         .faults = FAULT_BREAK, .script = slow_repair_run, .keys = SLOW_REPAIR_KEYS, .steps = 40, .prepare = objects_prepare,
@@ -602,7 +604,11 @@ const struct scenario scenarios[] = {
     },
     {
         .name = "servers", .summary = "whole nodes with guests and routers: leases, fencing, restarts and failover",
-        .servers = true, .steps = 9,
+        .servers = site_servers_run, .steps = 9,
+    },
+    {
+        .name = "rooms", .summary = "two rooms and a witness: the loss of each, every cut among them, and a second fault meanwhile",
+        .servers = site_rooms_run, .steps = 2,
     },
 };
 const uint32_t scenarios_count = sizeof scenarios / sizeof scenarios[0];

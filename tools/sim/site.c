@@ -127,6 +127,9 @@ WAITS static int add_member(struct cloud *cloud, const struct site_node *node, s
     member.node.roles = node->id == SITE_STORE ? NODE_CONTROL : NODE_STORAGE | NODE_PROXY;
     if (node->id != SITE_STORE && node->site->shape.compute)
         member.node.roles |= NODE_COMPUTE;
+    if (node->id > site_last_proxy(&node->site->shape))
+        member.node.roles = NODE_STORAGE;
+    member.node.zone = node->site->shape.zone[node->id];
     member.node.joined_ms = (uint64_t)SIM_EPOCH_S * 1000;
     int rc = members_add(cloud->control, &member, err);
     assert(rc || member.node.id == node->id);
@@ -139,7 +142,7 @@ WAITS static int form(struct cloud *cloud, struct site *site, struct error *err)
 
     settings.policies = (char *)site->shape.policies;
     settings.public_address = ADDRESS;
-    settings.machines = site->shape.nodes - 1;
+    settings.machines = site_last_proxy(&site->shape) - 1;
     int rc = members_settings(cloud->control, &settings, err);
     for (uint32_t id = 1; id <= site->shape.nodes && rc == 0; id++)
         rc = add_member(cloud, &site->node[id], err);
@@ -251,7 +254,8 @@ void site_start(struct site *site, uint32_t id)
     p->plan.node_id = id;
     p->plan.cluster_id = CLUSTER;
     p->plan.control = id == SITE_STORE;
-    p->plan.storage = p->plan.proxy = id != SITE_STORE;
+    p->plan.storage = id != SITE_STORE;
+    p->plan.proxy = p->plan.storage && id <= site_last_proxy(&site->shape);
     p->plan.compute = p->plan.proxy && site->shape.compute;
     p->plan.control_node = SITE_STORE;
     p->plan.stored = true;

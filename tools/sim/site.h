@@ -38,7 +38,14 @@ struct site_shape {
     const char *policies;
     bool compute;                        /* The storage nodes are compute hosts too. */
     uint32_t drives[SITE_NODES_MAX + 1]; /* By node. */
+    uint32_t zone[SITE_NODES_MAX + 1];   /* By node. A witness comes last, and has only the storage role. */
 };
+
+/* The nodes from SITE_FIRST to this one have the proxy role. */
+static inline uint32_t site_last_proxy(const struct site_shape *shape)
+{
+    return shape->nodes - (shape->zone[shape->nodes] == RING_WITNESS_ZONE);
+}
 
 struct site {
     struct sim sim;

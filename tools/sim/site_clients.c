@@ -9,6 +9,8 @@
 
 enum {
     REQUEST_MS = 5000,
+    HELD_S = 300,
+    HELD_LOOK_MS = 100,
     WRITE_PAUSE_MS_MAX = 16000,
     READ_PAUSE_MS = 1000,
     UNREADABLE_S = 30,
@@ -53,8 +55,10 @@ WAITS static int open_container(struct cloud *cloud, uint32_t number, struct con
                           ret_container, err);
 }
 
-WAITS static int write_object(struct cloud *cloud, uint32_t number, uint32_t size, struct error *err)
+WAITS static int write_object(struct cloud *cloud, const struct site_write *write, struct error *err)
 {
+    uint32_t number = write->number, size = write->size, first = size - write->held;
+    int64_t hold = write->held ? HELD_S * NS_PER_S : 0;
     struct buf *bytes = buf_new(size);
     struct container *container = NULL;
     struct object_put *put = NULL;
@@ -67,10 +71,14 @@ WAITS static int write_object(struct cloud *cloud, uint32_t number, uint32_t siz
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     int rc = open_container(cloud, number, &container, err);
     if (rc == 0)
-        rc = object_put_new(cloud->services->objects, container, name_of(number, name), size, soon(cloud),
+        rc = object_put_new(cloud->services->objects, container, name_of(number, name), size, soon(cloud) + hold,
                             &arena, &put, err);
     if (rc == 0)
-        rc = object_put_bytes(put, slice_of(bytes->data, size), err);
+        rc = object_put_bytes(put, slice_of(bytes->data, first), err);
+    while (rc == 0 && write->held)
+        rc = task_sleep(HELD_LOOK_MS * NS_PER_MS);
+    if (rc == 0 && first < size)
+        rc = object_put_bytes(put, slice_of(bytes->data + first, size - first), err);
     if (rc == 0)
         rc = object_put_end(put, err);
     if (rc == 0)
@@ -82,6 +90,40 @@ WAITS static int write_object(struct cloud *cloud, uint32_t number, uint32_t siz
     return rc;
 }
 
+int site_write(struct cloud *cloud, void *arg)
+{
+    struct site_run *run = site_run_of(cloud);
+    struct site_write *write = arg;
+    int64_t began = run->site.sim.now;
+
+    assert(run->objects < SITE_OBJECTS_MAX + SITE_OBJECTS_BESIDES);
+    write->number = run->objects++;
+    struct site_object *object = &run->object[write->number];
+    object->size = write->size;
+    object->acknowledged = write_object(cloud, write, &(struct error){0}) == 0 && !cloud->env->dead;
+    run->ok += object->acknowledged;
+    run->failed += !object->acknowledged;
+    if (object->acknowledged && run->acknowledged)
+        run->acknowledged(run, cloud->plan->node_id, write->number, began);
+    return object->acknowledged ? 0 : -E_UNAVAILABLE;
+}
+
+WAITS static void write_task(void *arg)
+{
+    struct site_write *write = arg;
+
+    write->rc = site_write(write->cloud, write);
+    write->done = true;
+}
+
+void site_write_begin(struct site *site, uint32_t node, struct site_write *write)
+{
+    write->cloud = &site->node[node].process->cloud;
+    write->done = false;
+    if (env_spawn(write->cloud->env, "write", write_task, write) != 0)
+        abort();
+}
+
 void site_writer(void *arg)
 {
     struct cloud *cloud = arg;
@@ -89,16 +131,8 @@ void site_writer(void *arg)
     struct rng *rng = &run->site.sim.rng;
 
     while (task_sleep((int64_t)rng_below(rng, WRITE_PAUSE_MS_MAX) * NS_PER_MS) == 0 &&
-           run->objects < SITE_OBJECTS_MAX) {
-        uint32_t number = run->objects++;
-        struct site_object *object = &run->object[number];
-
-        object->size = (uint32_t)rng_between(rng, 1, OBJECT_BYTES_MAX);
-        object->acknowledged =
-            write_object(cloud, number, object->size, &(struct error){0}) == 0 && !cloud->env->dead;
-        run->ok += object->acknowledged;
-        run->failed += !object->acknowledged;
-    }
+           run->objects < SITE_OBJECTS_MAX)
+        site_write(cloud, &(struct site_write){.size = (uint32_t)rng_between(rng, 1, OBJECT_BYTES_MAX)});
 }
 
 WAITS static int read_body(struct cloud *cloud, const struct object *object, uint32_t number,
@@ -119,25 +153,38 @@ WAITS static int read_body(struct cloud *cloud, const struct object *object, uin
     return rc;
 }
 
-WAITS static int read_object(struct cloud *cloud, uint32_t number, struct error *err)
+int site_look_up(struct cloud *cloud, uint32_t number, struct arena *arena, struct object *ret,
+                 struct error *err)
 {
     struct container *container = NULL;
-    struct object object;
-    struct arena arena;
     char name[NAME_BYTES];
-
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
     int rc = open_container(cloud, number, &container, err);
+
     if (rc == 0)
         rc = object_read(cloud->services->objects, container, name_of(number, name), ROW_FULL, soon(cloud),
-                         &arena, &object, err);
+                         arena, ret, err);
     if (rc == -ENOENT)
         sim_fail(&site_run_of(cloud)->site.sim, "object %u was acknowledged, and is gone", number);
-    else if (rc == 0)
-        rc = read_body(cloud, &object, number, err);
     container_unref(container);
+    return rc;
+}
+
+WAITS static int read_object(struct cloud *cloud, uint32_t number, struct error *err)
+{
+    struct object object;
+    struct arena arena;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = site_look_up(cloud, number, &arena, &object, err);
+    if (rc == 0)
+        rc = read_body(cloud, &object, number, err);
     arena_done(&arena);
     return rc;
+}
+
+int site_read(struct cloud *cloud, void *number)
+{
+    return read_object(cloud, *(const uint32_t *)number, &(struct error){0});
 }
 
 static void expect_error(struct cloud *cloud, uint32_t number, const struct error *why)

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "cluster/drives/drives.h"
+#include "cluster/rooms.h"
 #include "compute/network/agent/agent.h"
 #include "compute/network/router.h"
 #include "compute/server/hosts_admin.h"
@@ -64,7 +65,10 @@ WAITS static int start_services(struct cloud *cloud, struct error *err)
                                          .cinder = host->cinder,
                                          .disks = services->disks,
                                          .policies = plan->policies,
-                                         .policy_count = plan->policy_count};
+                                         .policy_count = plan->policy_count,
+                                         .zone_of = rooms_zone_of,
+                                         .rooms = &cloud->rooms->known,
+                                         .ctx = cloud};
     return rc ? rc : nova_start(&servers, &services->nova, err);
 }
 

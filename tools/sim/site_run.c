@@ -464,6 +464,25 @@ static struct site_shape draw_shape(uint64_t seed)
     return shape;
 }
 
+void site_run_end(struct site_run *run, struct sim_result *ret_result)
+{
+    struct sim *sim = &run->site.sim;
+
+    *ret_result = (struct sim_result){.trace = sim->trace,
+                                      .ok = run->ok,
+                                      .unknown = run->failed,
+                                      .frames = run->site.net.sent,
+                                      .kills = run->kills,
+                                      .events = sim->steps,
+                                      .virtual_ns = sim->now};
+    if (!sim_failed(sim))
+        site_done(&run->site);
+    ret_result->failed = sim_failed(sim);
+    snprintf(ret_result->failure, sizeof ret_result->failure, "%s", sim->failure);
+    if (!ret_result->failed) /* After a failure, tasks still use it. */
+        free(run);
+}
+
 void site_run(const struct scenario *scenario, uint64_t seed, uint32_t steps, bool verbose,
               struct sim_result *ret_result)
 {
@@ -482,17 +501,5 @@ void site_run(const struct scenario *scenario, uint64_t seed, uint32_t steps, bo
         step(run);
     if (!sim_failed(sim))
         end(run);
-    *ret_result = (struct sim_result){.trace = sim->trace,
-                                      .ok = run->ok,
-                                      .unknown = run->failed,
-                                      .frames = run->site.net.sent,
-                                      .kills = run->kills,
-                                      .events = sim->steps,
-                                      .virtual_ns = sim->now};
-    if (!sim_failed(sim))
-        site_done(&run->site);
-    ret_result->failed = sim_failed(sim);
-    snprintf(ret_result->failure, sizeof ret_result->failure, "%s", sim->failure);
-    if (!ret_result->failed) /* After a failure, tasks still use it. */
-        free(run);
+    site_run_end(run, ret_result);
 }

@@ -6,6 +6,7 @@
 
 #include "admin/health/health.h"
 #include "base/json.h"
+#include "cluster/rooms.h"
 #include "compute/network/private.h"
 #include "compute/server/host.h"
 
@@ -33,7 +34,8 @@ static void follow_presence(struct site_watch *w, uint32_t id)
 
     if (!site_serves(site, id))
         w->host[id].idle_at = now;
-    if (site_serves(site, id) && site_serves(site, SITE_STORE) && !is_cut(site, id, SITE_STORE)) {
+    if (site_serves(site, id) && site_serves(site, SITE_STORE) && !is_cut(site, id, SITE_STORE) &&
+        !site->node[id].process->cloud.rooms->sidelined) {
         w->host[id].present_at = now;
         return;
     }
@@ -51,7 +53,7 @@ static bool is_overdue(const struct site_watch *w, uint32_t id)
 
     if (w->host[id].away_at != now || now - w->host[id].away_since < AWAY_S * NS_PER_S)
         return false;
-    for (uint32_t other = SITE_FIRST; other <= w->site->shape.nodes; other++)
+    for (uint32_t other = SITE_FIRST; other <= site_last_proxy(&w->site->shape); other++)
         if (other != id && now - w->host[other].outage_at >= SITE_LEASE_S * NS_PER_S)
             return true;
     return false;
@@ -83,7 +85,7 @@ static void check_guest_address(struct site *site, uint32_t server)
 {
     uint32_t owner = 0;
 
-    for (uint32_t id = SITE_FIRST; id <= site->shape.nodes; id++) {
+    for (uint32_t id = SITE_FIRST; id <= site_last_proxy(&site->shape); id++) {
         if (!has_guest(&site->node[id], server))
             continue;
         if (owner)
@@ -105,7 +107,7 @@ static uint32_t successor_of(const struct site_watch *w, uint32_t id, uint32_t r
 {
     uint32_t last = id;
 
-    for (uint32_t other = SITE_FIRST; other <= w->site->shape.nodes; other++)
+    for (uint32_t other = SITE_FIRST; other <= site_last_proxy(&w->site->shape); other++)
         if (w->host[other].copy[router].began > w->host[last].copy[router].began)
             last = other;
     return last == id ? 0 : last;
@@ -134,7 +136,7 @@ static void check_router_address(struct site_watch *w, uint32_t router)
     struct site *site = w->site;
     uint32_t owner = 0;
 
-    for (uint32_t id = SITE_FIRST; id <= site->shape.nodes; id++) {
+    for (uint32_t id = SITE_FIRST; id <= site_last_proxy(&site->shape); id++) {
         struct site_copy *copy = &w->host[id].copy[router];
 
         if (!site->node[id].machine.router[router])
@@ -143,7 +145,7 @@ static void check_router_address(struct site_watch *w, uint32_t router)
             *copy =
                 (struct site_copy){.began = ++w->copies, .revision = site->node[id].machine.revision[router]};
     }
-    for (uint32_t id = SITE_FIRST; id <= site->shape.nodes; id++) {
+    for (uint32_t id = SITE_FIRST; id <= site_last_proxy(&site->shape); id++) {
         follow_copy(w, id, router);
         if (!has_router(&site->node[id], router) || site->sim.now < w->host[id].copy[router].deaf_until)
             continue;
@@ -165,8 +167,8 @@ static void check_inner_address(const struct site_watch *w, uint32_t router)
 {
     struct site *site = w->site;
 
-    for (uint32_t a = SITE_FIRST; a <= site->shape.nodes; a++)
-        for (uint32_t b = a + 1; b <= site->shape.nodes; b++)
+    for (uint32_t a = SITE_FIRST; a <= site_last_proxy(&site->shape); a++)
+        for (uint32_t b = a + 1; b <= site_last_proxy(&site->shape); b++)
             if (has_inner_address(w, a, router) && has_inner_address(w, b, router))
                 sim_fail(&site->sim, "the inner address of router %u has two owners: nodes %u and %u", router,
                          a, b);
@@ -186,9 +188,9 @@ static void look(void *arg)
 
     if (w->ended)
         return;
-    for (uint32_t id = SITE_FIRST; id <= w->site->shape.nodes; id++)
+    for (uint32_t id = SITE_FIRST; id <= site_last_proxy(&w->site->shape); id++)
         follow_presence(w, id);
-    for (uint32_t id = SITE_FIRST; id <= w->site->shape.nodes; id++)
+    for (uint32_t id = SITE_FIRST; id <= site_last_proxy(&w->site->shape); id++)
         mark_guests(w, id);
     for (uint32_t i = 0; i < SITE_SERVERS; i++)
         check_guest_address(w->site, i);
@@ -228,7 +230,7 @@ static bool says(const struct site *site, uint32_t id, const char *check, const 
 
 static bool any_says(const struct site *site, const char *check, const char *words)
 {
-    for (uint32_t id = SITE_FIRST; id <= site->shape.nodes; id++)
+    for (uint32_t id = SITE_FIRST; id <= site_last_proxy(&site->shape); id++)
         if (says(site, id, check, words))
             return true;
     return false;
@@ -242,7 +244,7 @@ static bool is_blind(const struct site *site, uint32_t id)
 
 static bool all_are_blind(const struct site *site)
 {
-    for (uint32_t id = SITE_FIRST; id <= site->shape.nodes; id++)
+    for (uint32_t id = SITE_FIRST; id <= site_last_proxy(&site->shape); id++)
         if (site->node[id].process && !site->node[id].loop->frozen && !is_blind(site, id))
             return false;
     return true;
@@ -277,7 +279,7 @@ static bool names_path(const struct site *site, uint32_t a, uint32_t b)
 
 static bool could_take_router(const struct site *site, uint32_t id)
 {
-    for (uint32_t other = 1; other <= site->shape.nodes; other++)
+    for (uint32_t other = 1; other <= site_last_proxy(&site->shape); other++)
         if (is_cut(site, id, other) && site_gate_passes(&site->node[other]))
             return false;
     return !site->node[id].machine.unplugged;
@@ -304,7 +306,7 @@ static bool names_router(const struct site *site, uint32_t router)
     char id[UUID_TEXT_MAX];
     bool named = any_says(site, "servers_stranded", site_id(SITE_ROUTER, router, id));
 
-    for (uint32_t node = SITE_FIRST; node <= site->shape.nodes; node++) {
+    for (uint32_t node = SITE_FIRST; node <= site_last_proxy(&site->shape); node++) {
         if (!site_serves(site, node) || is_blind(site, node))
             continue;
         const struct services *services = site->node[node].process->cloud.services;
@@ -319,7 +321,7 @@ static bool names_router(const struct site *site, uint32_t router)
 /* Its node told the control store that it stops, so the others knew better. */
 static void check_router_placement(struct site *site, uint32_t router)
 {
-    for (uint32_t node = SITE_FIRST; node <= site->shape.nodes; node++) {
+    for (uint32_t node = SITE_FIRST; node <= site_last_proxy(&site->shape); node++) {
         if (!site_serves(site, node) || is_blind(site, node) || !could_take_router(site, node))
             continue;
         const struct services *services = site->node[node].process->cloud.services;
@@ -344,7 +346,7 @@ static struct obstacle find_router_obstacle(const struct site *site, uint32_t ro
     bool named = names_router(site, router);
     struct obstacle found = {"its router runs nowhere", named};
 
-    for (uint32_t id = SITE_FIRST; id <= site->shape.nodes; id++) {
+    for (uint32_t id = SITE_FIRST; id <= site_last_proxy(&site->shape); id++) {
         const struct site_node *node = &site->node[id];
 
         if (!site_router_forwards(node, router))
@@ -376,7 +378,7 @@ static bool awaits_absent_host(const struct site *site, uint32_t server)
 {
     char id[UUID_TEXT_MAX];
 
-    for (uint32_t node = SITE_FIRST; node <= site->shape.nodes; node++) {
+    for (uint32_t node = SITE_FIRST; node <= site_last_proxy(&site->shape); node++) {
         if (!site_serves(site, node) || is_blind(site, node))
             continue;
         const struct mirror *mirror = &nova_rest(site->node[node].process->cloud.services->nova)->mirror;
@@ -392,7 +394,7 @@ static struct obstacle find_obstacle(const struct site *site, uint32_t server)
     struct obstacle found = {"it does not run", false};
     bool runs = false;
 
-    for (uint32_t id = SITE_FIRST; id <= site->shape.nodes; id++) {
+    for (uint32_t id = SITE_FIRST; id <= site_last_proxy(&site->shape); id++) {
         const struct site_guest *guest = &site->node[id].machine.guest[server];
 
         if (!has_guest(&site->node[id], server)) {
@@ -461,7 +463,7 @@ void site_check_servers(struct site *site)
         sim_note(&site->sim, "server %u: %s", i, obstacle.what ? obstacle.what : "it is reachable");
         if (!obstacle.what || names_server(site, i, &obstacle) || all_are_blind(site))
             continue;
-        for (uint32_t node = SITE_FIRST; node <= site->shape.nodes; node++)
+        for (uint32_t node = SITE_FIRST; node <= site_last_proxy(&site->shape); node++)
             trace_findings(site, node);
         sim_fail(&site->sim, "server %u is not reachable, since %s, and health does not say so", i,
                  obstacle.what);

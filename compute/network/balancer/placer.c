@@ -20,9 +20,11 @@ static bool lost_a_link(const struct mirror *mirror, const Rs__NeutronHost *host
     return host_lost_link(mirror, host, lb->vip_network_id);
 }
 
-static bool may_carry(const struct mirror *mirror, const Rs__NeutronHost *host, const Rs__LbBalancer *lb)
+static bool may_carry(const struct neutron *neutron, const Rs__NeutronHost *host, const Rs__LbBalancer *lb)
 {
-    if (!host_has_feature(host, "haproxy") || !host_takes_more(mirror, host) || !has_links(mirror, host, lb))
+    const struct mirror *mirror = &neutron->rest.mirror;
+
+    if (!host_has_feature(host, "haproxy") || !host_takes_more(neutron, host) || !has_links(mirror, host, lb))
         return false;
     MIRROR_EACH_BY(r, mirror, PORT, "balancer_id", lb->id)
         if (!host_reaches(mirror, host, PORT_OF(r)->network_id))
@@ -41,7 +43,7 @@ const char *lb_choose_host(const struct neutron *neutron, const Rs__LbBalancer *
         uint64_t count = mirror_count_by(mirror, BALANCER, "host", host->name);
         if (host_is_late(neutron, host))
             count += UINT32_MAX; /* The last resort: it may never learn of the load balancer. */
-        if (count < least && !lb_is(host->name, except) && may_carry(mirror, host, lb)) {
+        if (count < least && !lb_is(host->name, except) && may_carry(neutron, host, lb)) {
             least = count;
             best = host->name;
         }

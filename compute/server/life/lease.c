@@ -11,6 +11,7 @@
 #include "compute/network/agent/gate.h"
 #include "compute/server/life/lease_private.h"
 #include "compute/server/life/relocate.h"
+#include "compute/server/life/zones.h"
 
 enum {
     WRITE_MS = 4000, /* Then the witnesses are asked, and the write is begun anew. */
@@ -37,17 +38,21 @@ static bool is_forced_down(const struct lease *l)
     return record && SERVER_HOST_OF(record)->forced_down;
 }
 
-/* The live hosts that follow this one, which spreads the duty. One is enough, or a second failure would strand servers. */
-static struct terms choose_terms(const struct lease *l)
+/* With two rooms, the control store outlives either host. */
+static size_t hosts_min(const struct lease *l)
+{
+    return rooms_exist(l->nova->options.rooms) ? ROOMS : LEASE_HOSTS_MIN;
+}
+
+/* The live hosts that follow this one, which spreads the duty. One is enough, or a second failure would strand servers.
+ * None is in the room 'not_in', unless that is 0. */
+static struct terms find_witnesses(const struct lease *l, uint32_t not_in)
 {
     const struct mirror *mirror = &l->nova->rest.mirror;
     const struct mirror_record *own = lease_own(l), *r = own;
     struct terms terms = {0};
     size_t hosts = 1;
 
-    /* While the cluster shuts down, the last host keeps its witnesses, so that they can replace it at power-on. */
-    if (is_forced_down(l) || l->nova->life->halting)
-        return l->stored;
     while (own && terms.count < LEASE_WITNESSES_MAX) {
         r = r->after ? r->after : mirror->first[HOST_LEASE];
         if (r == own)
@@ -57,11 +62,25 @@ static struct terms choose_terms(const struct lease *l)
         if (host_lease(mirror, other->host) != r)
             continue;
         hosts++;
+        if (not_in && room_of_host(l->nova, other->host) == not_in)
+            continue;
         if (seen && !seen->forced_down && !other->fenced && !other->stopped &&
             !liveness_is_overdue(l->nova, other->host))
             terms.witness[terms.count++] = other->node;
     }
-    return hosts < LEASE_HOSTS_MIN ? (struct terms){0} : terms;
+    return hosts < hosts_min(l) ? (struct terms){0} : terms;
+}
+
+/* Witnesses in this host's own room would vouch for it behind a cut, and could not testify once the room is lost. */
+static struct terms choose_terms(const struct lease *l)
+{
+    uint32_t own = named_mutant("room-own-witnesses") ? 0 : room_of_host(l->nova, l->nova->host.name);
+
+    /* While the cluster shuts down, the last host keeps its witnesses, so that they can replace it at power-on. */
+    if (is_forced_down(l) || l->nova->life->halting)
+        return l->stored;
+    struct terms terms = find_witnesses(l, own);
+    return own && terms.count == 0 ? find_witnesses(l, 0) : terms;
 }
 
 static bool same_witnesses(struct terms a, struct terms b)
@@ -298,7 +317,7 @@ static bool is_due(const struct lease *l)
     const struct mirror_record *own = lease_own(l);
     uint64_t expired[LEASE_EXPIRED_MAX];
 
-    if (!own && !l->written && mirror_count_by(mirror, SERVER_HOST, NULL, NULL) < LEASE_HOSTS_MIN)
+    if (!own && !l->written && mirror_count_by(mirror, SERVER_HOST, NULL, NULL) < hosts_min(l))
         return false;
     if (!may_renew(l))
         return false;

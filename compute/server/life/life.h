@@ -225,6 +225,7 @@ struct schedule {
     int64_t                      now_us;
     uint64_t                     random;   /* Among equals. */
     struct arena                *arena;
+    const struct nova           *nova;     /* Tells the hosts' zones; NULL: any host that passes will do. */
 };
 enum { SCHEDULE_NEEDS_MAX = 16 };
 uint32_t schedule_needs(const Rs__NovaServer *server, const Rs__NovaFlavorCopy *flavor, struct placement_need out[SCHEDULE_NEEDS_MAX]);

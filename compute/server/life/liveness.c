@@ -4,6 +4,7 @@
 #include "base/log_event.h"
 #include "compute/network/fence.h"
 #include "compute/server/life/lease.h"
+#include "compute/server/life/zones.h"
 
 enum {
     ALONE_TICK_MS = 2000,
@@ -252,6 +253,8 @@ static enum host_lease_state lease_state_of(void *nova, const char *host)
 
     if (!lease)
         return HOST_LEASE_NONE;
+    if (host_room_is_out(nova, host))
+        return host_gate_is_closed(mirror, host) ? HOST_LEASE_LOST : HOST_LEASE_OUT;
     if (host_gate_is_closed(mirror, host))
         return HOST_LEASE_CLOSED;
     if (!host_fences_itself(mirror, host) && liveness_is_overdue(nova, host))

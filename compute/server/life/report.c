@@ -5,6 +5,7 @@
 #include "compute/network/fence.h"
 #include "compute/placement/claim.h"
 #include "compute/server/life/relocate.h"
+#include "compute/server/life/zones.h"
 #include "compute/server/pci.h"
 
 enum {
@@ -30,17 +31,11 @@ static int64_t free_mib(const struct mirror *mirror, const Rs__NovaHost *host)
     return memory ? placement_capacity(memory) - placement_used(provider, "MEMORY_MB") : 0;
 }
 
-/* Memory of its servers that the others have no room for. Like the scheduler, it fills the emptiest first. */
-static int64_t shortfall_mib(const struct mirror *mirror, const Rs__NovaHost *host, struct arena *arena)
+/* Like the scheduler, it fills the emptiest first. Returns the memory that finds no room. */
+static int64_t place_servers(const struct mirror *mirror, const Rs__NovaHost *host, int64_t *room, size_t count)
 {
-    int64_t *room = arena_array(arena, int64_t, mirror_count_by(mirror, SERVER_HOST, NULL, NULL)),
-            missing = 0;
-    size_t count = 0;
+    int64_t missing = 0;
 
-    if (!room)
-        return 0;
-    for (const struct mirror_record *r = mirror->first[SERVER_HOST]; r; r = r->after)
-        room[count++] = SERVER_HOST_OF(r) == host ? 0 : free_mib(mirror, SERVER_HOST_OF(r));
     MIRROR_EACH_BY(r, mirror, SERVER, "host", host->name) {
         int64_t needed = restart_is_wanted(SERVER_OF(r)) ? SERVER_OF(r)->flavor->ram : 0, *most = room;
         for (size_t i = 1; i < count; i++)
@@ -52,6 +47,46 @@ static int64_t shortfall_mib(const struct mirror *mirror, const Rs__NovaHost *ho
             missing += needed;
     }
     return missing;
+}
+
+static bool fails_with(const struct nova *nova, const Rs__NovaHost *other, const Rs__NovaHost *host, bool whole_zone)
+{
+    return other == host || (whole_zone && zone_of_node(nova, other->node) == zone_of_node(nova, host->node));
+}
+
+/* Memory of its servers, or of its whole zone's, that the others have no room for. */
+static int64_t shortfall_mib(const struct nova *nova, const Rs__NovaHost *host, bool whole_zone, struct arena *arena)
+{
+    const struct mirror *mirror = &nova->rest.mirror;
+    int64_t *room = arena_array(arena, int64_t, mirror_count_by(mirror, SERVER_HOST, NULL, NULL)),
+            missing = 0;
+    size_t count = 0;
+
+    if (!room)
+        return 0;
+    for (const struct mirror_record *r = mirror->first[SERVER_HOST]; r; r = r->after)
+        room[count++] = fails_with(nova, SERVER_HOST_OF(r), host, whole_zone) ? 0 : free_mib(mirror, SERVER_HOST_OF(r));
+    for (const struct mirror_record *r = mirror->first[SERVER_HOST]; r; r = r->after)
+        if (fails_with(nova, SERVER_HOST_OF(r), host, whole_zone))
+            missing += place_servers(mirror, SERVER_HOST_OF(r), room, count);
+    return missing;
+}
+
+static json_t *zones_json(const struct nova *nova, struct arena *arena)
+{
+    const struct mirror *mirror = &nova->rest.mirror;
+    json_t *zones = json_array();
+
+    for (const struct mirror_record *r = mirror->first[SERVER_HOST]; r; r = r->after) {
+        const struct mirror_record *first = mirror->first[SERVER_HOST];
+
+        while (!fails_with(nova, SERVER_HOST_OF(first), SERVER_HOST_OF(r), true))
+            first = first->after;
+        if (first == r)
+            json_array_append_new(zones, json_pack("{s:I, s:I}", "zone", (json_int_t)zone_of_node(nova, SERVER_HOST_OF(r)->node),
+                                                   "shortfall_mib", (json_int_t)shortfall_mib(nova, SERVER_HOST_OF(r), true, arena)));
+    }
+    return zones;
 }
 
 static json_t *list_held(struct nova *nova, const char *host, obstacle_fn obstacle, struct arena *arena)
@@ -134,7 +169,7 @@ static json_t *host_json(struct nova *nova, const Rs__NovaHost *host, struct are
                   (json_int_t)mirror_count_by(mirror, SERVER, "host", host->name));
 
     json_object_set_new(json, "shortfall_mib",
-                        json_integer(up && fences ? shortfall_mib(mirror, host, arena) : 0));
+                        json_integer(up && fences ? shortfall_mib(nova, host, false, arena) : 0));
     json_object_set_new(json, "stranded",
                         lost ? list_held(nova, host->name, restart_obstacle, arena) : json_array());
     if (lost)
@@ -166,6 +201,7 @@ json_t *nova_hosts_report(struct nova *nova)
         json_array_append_new(hosts, host_json(nova, SERVER_HOST_OF(r), &arena));
         arena_reset(&arena);
     }
+    json_t *zones = zones_json(nova, &arena);
     arena_done(&arena);
-    return json_pack("{s:b, s:o}", "auto_restart", restart_is_on(&nova->rest.mirror), "hosts", hosts);
+    return json_pack("{s:b, s:o, s:o}", "auto_restart", restart_is_on(&nova->rest.mirror), "hosts", hosts, "zones", zones);
 }

@@ -4,9 +4,11 @@
 #include <strings.h>
 
 #include "base/log_event.h"
+#include "base/mutant.h"
 #include "base/text.h"
 #include "base/typed.h"
 #include "compute/server/life/relocate.h"
+#include "compute/server/life/zones.h"
 
 #define JOB(name) RS__NOVA_JOB__NOVA_##name
 #define OPT_OUT_KEY "HA_Enabled" /* Masakari's. */
@@ -54,19 +56,23 @@ bool restart_is_wanted(const Rs__NovaServer *s)
     return true;
 }
 
-/* Hosts that have been emptied do not count. */
-static bool is_mass_failure(const struct mirror *mirror)
+/* Hosts that have been emptied do not count. Nor does the loss of a room, which a cloud of two rooms is built for. */
+static bool is_mass_failure(const struct nova *nova, const char *host)
 {
-    uint32_t failed = 0, others = 0;
+    const struct mirror *mirror = &nova->rest.mirror;
+    uint32_t failed = 0, others = 0, room = named_mutant("room-mass-failure") ? 0 : room_of_host(nova, host);
+    bool is_one_room = room != 0;
 
     for (const struct mirror_record *r = mirror->first[SERVER_HOST]; r; r = r->after) {
         const char *name = SERVER_HOST_OF(r)->name;
-        if (!host_is_fenced(mirror, name))
+        if (!host_is_fenced(mirror, name)) {
             others++;
-        else if (host_server(mirror, name, NULL))
+        } else if (host_server(mirror, name, NULL)) {
             failed++;
+            is_one_room = is_one_room && room_of_host(nova, name) == room;
+        }
     }
-    return failed > 1 && failed >= others;
+    return failed > 1 && failed >= others && !is_one_room;
 }
 
 /* A guest may be what kills its hosts. */
@@ -128,7 +134,7 @@ const char *restart_obstacle(struct nova *nova, const Rs__NovaServer *s, struct 
         return "it has opted out of automatic restart";
     if (!can_interrupt(s))
         return "its state allows no automatic restart";
-    if (is_mass_failure(mirror))
+    if (is_mass_failure(nova, s->host))
         return "half of the hosts or more have failed";
     if (is_looping(mirror, s))
         return "it was restarted three times within an hour";

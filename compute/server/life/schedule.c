@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "compute/server/life/life.h"
 #include "compute/placement/claim.h"
+#include "compute/server/life/zones.h"
 #include "compute/server/pci.h"
 
 struct option {
@@ -317,6 +318,22 @@ static double part_free(const Rs__PlacementProvider *p, const char *resource_cla
     return capacity > 0 ? (double)(capacity - placement_used(p, resource_class)) / (double)capacity : 0;
 }
 
+/* Other members of an anti-affinity group, hard or soft, in this host's failure zone or on their way to it. */
+static int64_t rivals_in_zone(const struct schedule *s, const Rs__NovaGroup *group, const struct option *o)
+{
+    uint32_t zone = zone_of_node(s->nova, o->host->node);
+    int64_t  rivals = 0;
+
+    if (!group || !zone || !strstr(group->policy, "anti-affinity"))
+        return 0;
+    for (const struct mirror_record *r = NULL; (r = mirror_owned(s->mirror, SERVER, group->project_id, r)) != NULL;) {
+        const Rs__NovaServer *other = SERVER_OF(r);
+        if (strcmp(other->group_id, group->id) == 0 && strcmp(other->id, s->server->id) != 0)
+            rivals += zone_of_host(s->nova, other->target_host[0] ? other->target_host : other->host) == zone;
+    }
+    return rivals;
+}
+
 /* Free memory in GiB, so that large and empty hosts come first; who wants company, or none, comes before that; a node that runs, before all. */
 static double weight(const struct schedule *s, const struct option *o, const struct machine *machine)
 {
@@ -329,7 +346,7 @@ static double weight(const struct schedule *s, const struct option *o, const str
     if (machine->guest.secure_boot && provider_has_trait(o->provider, TRAIT_SECURE_BOOT_2023))
         free_gib += 1e5;
     return free_gib + part_free(o->provider, "VCPU") + 1e6 * (double)(here && strcmp(g->policy, "soft-affinity") == 0 ? here : -here) -
-           (keeps_it_down(s, o) ? 1e12 : 0);
+           2e5 * (double)rivals_in_zone(s, g, o) - (keeps_it_down(s, o) ? 1e12 : 0);
 }
 
 /* --- The choice. --- */

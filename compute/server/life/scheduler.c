@@ -105,7 +105,7 @@ int life_place(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *a
 {
     const Rs__NovaFlavorCopy *flavor = s->job == RS__NOVA_JOB__NOVA_RESIZE && s->new_flavor ? s->new_flavor : s->flavor;
     struct schedule           schedule = { .mirror = txn->mirror, .server = s, .flavor = flavor, .now_us = s->updated_at,
-                                           .random = env_random64(w->nova->options.env), .arena = w->arena };
+                                           .random = env_random64(w->nova->options.env), .arena = w->arena, .nova = w->nova };
     const char               *why = "";
     const Rs__NovaHost       *host = schedule_choose(&schedule, &why);
     bool                      moves = s->host[0] != '\0';

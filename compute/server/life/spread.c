@@ -37,9 +37,9 @@ static bool may_move(const struct mirror *mirror, const Rs__NovaServer *s, int64
 }
 
 /* NULL: the server is best where it is. */
-static const Rs__NovaHost *better_host(const struct mirror *mirror, const Rs__NovaServer *s,
-                                       struct arena *arena)
+static const Rs__NovaHost *better_host(const struct nova *nova, const Rs__NovaServer *s, struct arena *arena)
 {
+    const struct mirror *mirror = &nova->rest.mirror;
     const struct mirror_record *record = mirror_get(mirror, SERVER_HOST, s->host);
     int64_t now_us = env_wall(mirror->env) / NS_PER_US;
     Rs__NovaServer moving = *s;
@@ -51,14 +51,14 @@ static const Rs__NovaHost *better_host(const struct mirror *mirror, const Rs__No
     moving.target_host = "";
     const Rs__NovaHost *to = schedule_choose(
         &(struct schedule){
-            .mirror = mirror, .server = &moving, .flavor = s->flavor, .now_us = now_us, .arena = arena},
+            .mirror = mirror, .server = &moving, .flavor = s->flavor, .now_us = now_us, .arena = arena, .nova = nova},
         &why);
     return to && fill_of(mirror, to, s->flavor->ram) < fill_of(mirror, SERVER_HOST_OF(record), 0) ? to : NULL;
 }
 
 static int begin(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *arg)
 {
-    const Rs__NovaHost *to = better_host(txn->mirror, s, w->arena);
+    const Rs__NovaHost *to = better_host(w->nova, s, w->arena);
     int rc = to ? relocate_begin(w, txn, s, ACT_MIGRATE_LIVE, "live-migration") : -EAGAIN;
 
     if (rc)
@@ -68,8 +68,9 @@ static int begin(struct work *w, struct txn *txn, Rs__NovaServer *s, const void 
 }
 
 /* The largest server that can leave the fullest host. */
-static const struct mirror_record *choose(const struct mirror *mirror, struct arena *arena)
+static const struct mirror_record *choose(const struct nova *nova, struct arena *arena)
 {
+    const struct mirror *mirror = &nova->rest.mirror;
     const struct mirror_record *best = NULL;
     double fullest = 0;
 
@@ -80,7 +81,7 @@ static const struct mirror_record *choose(const struct mirror *mirror, struct ar
             if (best && (fill < fullest ||
                          (fill <= fullest && SERVER_OF(r)->flavor->ram <= SERVER_OF(best)->flavor->ram)))
                 continue;
-            if (better_host(mirror, SERVER_OF(r), arena)) {
+            if (better_host(nova, SERVER_OF(r), arena)) {
                 best = r;
                 fullest = fill;
             }
@@ -107,7 +108,7 @@ int nova_spread(struct nova *nova, json_t **ret_move, struct error *err)
         if (SERVER_OF(r)->job == JOB(MIGRATE_LIVE))
             return -EAGAIN;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    const struct mirror_record *record = choose(mirror, &arena);
+    const struct mirror_record *record = choose(nova, &arena);
     if (record) {
         const char *key = arena_str(&arena, slice_str(record->key));
 

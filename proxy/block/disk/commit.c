@@ -257,6 +257,17 @@ static void freeze_if_due(struct disk *disk)
     waitq_wake_all(&disk->committed_q);
 }
 
+/* For an idle disk. This node may learn a moment before or after the witness that the room's drives are back. */
+static bool may_regain_room(const struct disk *disk, int64_t *io_look_at)
+{
+    uint16_t devices[DISK_JOURNALS_MAX];
+
+    if (!journals_lack_a_room(disk))
+        return false;
+    *io_look_at = env_now(disk->service->env) + NS_PER_S;
+    return journals_choose(disk, NULL, 0, devices) >= journals_min(disk);
+}
+
 WAITS void commit_task(void *arg)
 {
     struct disk *disk = arg;
@@ -276,7 +287,7 @@ WAITS void commit_task(void *arg)
             waitq_wake_all(&disk->committed_q);
         if (!b && disk->ending)
             break;
-        if (!b && disk->state == DISK_OPEN && (unwanted = journals_unwanted(disk))) {
+        if (!b && disk->state == DISK_OPEN && ((unwanted = journals_unwanted(disk)) || may_regain_room(disk, &until))) {
             int rc = journals_renew(disk, unwanted, 0);
             if (rc == -ENOSPC && waitq_wait(&disk->commit_q, env_now(disk->service->env) + NS_PER_S) != -ECANCELED)
                 continue;

@@ -186,7 +186,7 @@ static int head_in(const Rs__DiskHead *m, struct head *ret_head)
     struct head h = { 0 };
     int         rc = m ? content_in(m, &h) : -E_CORRUPT;
 
-    if (rc || m->n_journals > LOG_COPIES || m->policy > UINT16_MAX || m->wrapped_key.len > sizeof h.key.bytes)
+    if (rc || m->n_journals > DISK_JOURNALS_MAX || m->policy > UINT16_MAX || m->wrapped_key.len > sizeof h.key.bytes)
         return -E_CORRUPT;
     h.key.size = (uint32_t)m->wrapped_key.len;
     if (h.key.size)
@@ -253,7 +253,7 @@ static int head_out(const struct head *h, struct arena *arena, Rs__RowValue **re
     m->next_group = h->next_group;
     m->own_group = h->own_group;
     m->view = view_out(&h->view, arena);
-    m->journals = arena_array(arena, uint32_t, LOG_COPIES);
+    m->journals = arena_array(arena, uint32_t, DISK_JOURNALS_MAX);
     m->snapshots = arena_array(arena, ProtobufCBinaryData, h->snapshot_count + 1);
     if (!m->view || !m->journals || !m->snapshots)
         return -ENOMEM;

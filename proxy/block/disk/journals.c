@@ -4,12 +4,14 @@
  * that is left has everything that was acknowledged. When one is lost, all that was committed is packed into segments, the head
  * names other devices, and their logs begin anew: nothing has to be copied.
  *
- * They are spread over failure domains as the disk's rows are. Rather than keep them all on one host, a writer waits. */
+ * They are spread over failure domains as the disk's rows are. Rather than keep them all on one host, a writer waits.
+ * A cloud of two rooms has two in each room, and none on the witness. */
 #include <assert.h>
 #include <stdlib.h>
 
 #include "base/counter.h"
 #include "base/log.h"
+#include "base/mutant.h"
 #include "proxy/block/disk/private.h"
 #include "ring/class.h"
 #include "storage/blob/blob_promise.h"
@@ -231,10 +233,42 @@ static bool has_no_room(const struct blob_directory *directory, uint16_t id)
     return directory->device_room && directory->device_room(directory->ctx, id, &room, &total) && room == 0;
 }
 
+static uint32_t room_out(const struct disk *disk)
+{
+    const struct rooms *rooms = disk->service->o.directory.rooms;
+
+    return rooms_exist(rooms) ? rooms_out(rooms, env_now(disk->service->env)) : 0;
+}
+
+static bool spans_rooms(const struct disk *disk)
+{
+    return rooms_exist(disk->service->o.directory.rooms) && !room_out(disk);
+}
+
+static uint32_t count_wanted(const struct disk *disk)
+{
+    return spans_rooms(disk) ? DISK_JOURNALS_MAX : LOG_COPIES;
+}
+
+/* Of the room that has fewer. 0 in a cloud without two rooms. */
+static uint32_t count_in_each_room(const struct disk *disk, const uint16_t *devices, uint32_t count)
+{
+    const struct rooms *rooms = disk->service->o.directory.rooms;
+    uint32_t            in[ROOMS] = { 0 };
+
+    for (uint32_t i = 0; rooms_exist(rooms) && i < count; i++) {
+        const struct ring_device *drive = ring_device(ring_now(disk->service, &disk->shard), devices[i]);
+
+        for (int room = 0; drive && room < ROOMS; room++)
+            in[room] += drive->zone == rooms->zone[room];
+    }
+    return in[0] < in[1] ? in[0] : in[1];
+}
+
 /* The losses of hosts, zones and regions that the disk's rows survive, as far as LOG_COPIES journals can. */
 static struct blob_promise promise_of(const struct disk *disk, struct absent *absent)
 {
-    struct ring_drives  drives = { .ctx = absent, .up = is_present };
+    struct ring_drives  drives = { .ctx = absent, .up = is_present, .zone_out = room_out(disk) };
     struct blob_promise promise = blob_promise_of(ring_now(disk->service, &disk->shard), shard_partition(&disk->shard),
                                                   ring_held_width(ring_now(disk->service, &disk->shard)) / 2, &drives);
 
@@ -272,11 +306,11 @@ static uint32_t crowding(const struct ring *ring, const struct blob_promise *pro
 }
 
 static uint32_t pick(const struct ring *ring, const struct blob_promise *promise, const struct blob_directory *directory,
-                     const uint16_t *candidate, uint32_t candidates, bool also_full, uint16_t ret_devices[LOG_COPIES])
+                     const uint16_t *candidate, uint32_t candidates, uint32_t wanted, bool also_full, uint16_t ret_devices[DISK_JOURNALS_MAX])
 {
     uint32_t count = 0;
 
-    for (; count < LOG_COPIES; count++) {
+    for (; count < wanted; count++) {
         uint32_t least = UINT32_MAX;
 
         for (uint32_t i = 0; i < candidates; i++) {
@@ -296,7 +330,7 @@ static uint32_t pick(const struct ring *ring, const struct blob_promise *promise
 
 /* Of the devices that the ring has for the disk, and then the others, those in different domains: present, and with a share of the data.
  * 0 if they would not survive what is promised. */
-uint32_t journals_choose(const struct disk *disk, const uint16_t *not, uint32_t not_count, uint16_t ret_devices[LOG_COPIES])
+uint32_t journals_choose(const struct disk *disk, const uint16_t *not, uint32_t not_count, uint16_t ret_devices[DISK_JOURNALS_MAX])
 {
     const struct ring  *ring = ring_now(disk->service, &disk->shard);
     struct absent       absent = { &disk->service->o.directory, not, not_count };
@@ -304,7 +338,7 @@ uint32_t journals_choose(const struct disk *disk, const uint16_t *not, uint32_t 
     struct ring_handoff walk;
     struct ring_set     set;
     uint16_t            candidate[RING_SET_MAX + RING_HANDOFF_MAX];
-    uint32_t            partition = shard_partition(&disk->shard), candidates = 0;
+    uint32_t            partition = shard_partition(&disk->shard), candidates = 0, wanted = count_wanted(disk);
 
     ring_lookup(ring, partition, &set);
     ring_handoff_init(&walk, ring, partition);
@@ -313,13 +347,14 @@ uint32_t journals_choose(const struct disk *disk, const uint16_t *not, uint32_t 
 
         if (i >= set.count + (uint32_t)RING_HANDOFF_MAX)   /* One that joins may be all that its host has. */
             id = set.joining[i - set.count - RING_HANDOFF_MAX];
-        if (id != RING_NONE && is_present(&absent, id) && ring_device(ring, id)->weight > 0)
+        if (id != RING_NONE && is_present(&absent, id) && ring_device(ring, id)->weight > 0 &&
+            (!ring_is_witness(ring_device(ring, id)) || named_mutant("witness-journal")))
             candidate[candidates++] = id;
     }
     /* A machine without room, such as one that returns with old garbage, must not stop the writes if the others will do. */
-    if (pick(ring, &promise, absent.directory, candidate, candidates, false, ret_devices) == LOG_COPIES)
-        return LOG_COPIES;
-    return pick(ring, &promise, absent.directory, candidate, candidates, true, ret_devices);
+    if (pick(ring, &promise, absent.directory, candidate, candidates, wanted, false, ret_devices) == wanted)
+        return wanted;
+    return pick(ring, &promise, absent.directory, candidate, candidates, wanted, true, ret_devices);
 }
 
 /* A cloud of one drive promises no loss. The number of row replicas would not tell: it stays 1 as safer policies are added. */
@@ -334,7 +369,7 @@ uint32_t journals_min(const struct disk *disk)
 }
 
 struct renewal {
-    uint16_t device[LOG_COPIES];
+    uint16_t device[DISK_JOURNALS_MAX];
     uint32_t count;
 };
 
@@ -373,7 +408,7 @@ WAITS static int renew(struct disk *disk, const struct renewal *r)
 /* 'lost': bits of the present devices that are not to be used any more. Until it worked, or the disk is not ours any more. */
 WAITS int journals_renew(struct disk *disk, uint32_t lost, int why)
 {
-    struct disk_log_state states[LOG_COPIES];
+    struct disk_log_state states[DISK_JOURNALS_MAX];
     uint16_t              not[CANDIDATES_MAX];
     uint32_t              not_count = 0, good;
     char                  name[2 * DISK_ID_BYTES + 1];
@@ -418,10 +453,10 @@ WAITS int journals_renew(struct disk *disk, uint32_t lost, int why)
 /* Too few devices were in service for LOG_COPIES, and now there are more. */
 static bool may_grow(struct disk *disk)
 {
-    uint16_t devices[LOG_COPIES];
+    uint16_t devices[DISK_JOURNALS_MAX];
     int64_t  now = env_now(disk->service->env);
 
-    if (disk->journals.count >= LOG_COPIES || now < disk->journals.look)
+    if (disk->journals.count >= count_wanted(disk) || now < disk->journals.look)
         return false;
     disk->journals.look = now + LOOK_MS * NS_PER_MS;
     return journals_choose(disk, NULL, 0, devices) > disk->journals.count;
@@ -441,7 +476,7 @@ static bool may_spread(struct disk *disk)
 {
     struct journals *j = &disk->journals;
     struct absent    absent = { .directory = &disk->service->o.directory };
-    uint16_t         devices[LOG_COPIES];
+    uint16_t         devices[DISK_JOURNALS_MAX];
     int64_t          now = env_now(disk->service->env);
 
     if (now < j->spread_look)
@@ -450,15 +485,26 @@ static bool may_spread(struct disk *disk)
     uint32_t borrowed = count_borrowed(disk, j->device, j->count);
     if (borrowed && journals_choose(disk, NULL, 0, devices) == j->count && count_borrowed(disk, devices, j->count) < borrowed)
         return true;
+    uint32_t each = count_in_each_room(disk, j->device, j->count);
+    if (spans_rooms(disk) && each < DISK_JOURNALS_MAX / ROOMS && count_in_each_room(disk, devices, journals_choose(disk, NULL, 0, devices)) > each)
+        return true;
     struct blob_promise promise = promise_of(disk, &absent);
     return !are_spread(ring_now(disk->service, &disk->shard), &promise, j->device, j->count) &&
            journals_choose(disk, NULL, 0, devices) >= journals_min(disk);
 }
 
+bool journals_lack_a_room(const struct disk *disk)
+{
+    struct absent absent = { .directory = &disk->service->o.directory };
+
+    return spans_rooms(disk) && count_in_each_room(disk, disk->journals.device, disk->journals.count) == 0 &&
+           promise_of(disk, &absent).domains[RING_ZONE] > 0 && !named_mutant("room-journals-stay");
+}
+
 uint32_t journals_unwanted(const struct disk *disk)
 {
     const struct ring *ring = ring_now(disk->service, &disk->shard);
-    uint16_t           not[LOG_COPIES], devices[LOG_COPIES];
+    uint16_t           not[DISK_JOURNALS_MAX], devices[DISK_JOURNALS_MAX];
     uint32_t           count = 0, bits = 0;
 
     for (uint32_t i = 0; i < disk->journals.count; i++) {
@@ -496,7 +542,7 @@ WAITS int journals_append(struct disk *disk, const struct batch *b, uint64_t seq
 {
     uint32_t unwanted = journals_unwanted(disk), moves = 0;
 
-    if (!disk->space.pack_refused && (unwanted || may_grow(disk) || may_spread(disk))) {
+    if (!disk->space.pack_refused && (unwanted || journals_lack_a_room(disk) || may_grow(disk) || may_spread(disk))) {
         int rc = journals_renew(disk, unwanted, 0);
 
         if (rc && rc != -ENOSPC)

@@ -365,7 +365,7 @@ static uint16_t awaited_drive(const struct disk *disk, uint32_t good)
 /* Old writers are out; what they left is in. '*ret_lost': bits of journals that can't go on as they are. */
 WAITS static int recover(struct disk *disk, uint32_t *ret_lost, struct error *err)
 {
-    struct disk_log_state states[LOG_COPIES] = { 0 };
+    struct disk_log_state states[DISK_JOURNALS_MAX] = { 0 };
     const struct head    *head = &disk->head;
     uint64_t              last = disk->seq;
     uint32_t              good;
@@ -450,7 +450,7 @@ static int note_shown(void *disk, bool exists, struct head *head, struct error *
 
 WAITS static int start_writing(struct disk *disk, bool recovers, struct error *err)
 {
-    struct disk_log_state states[LOG_COPIES];
+    struct disk_log_state states[DISK_JOURNALS_MAX];
     uint32_t              good = 0, lost = 0;
     int                   rc;
 

@@ -21,7 +21,7 @@
 #include "proxy/block/disk/table.h"
 
 enum {
-    LOG_COPIES = 3,                               /* Journals of a disk, ... */
+    LOG_COPIES = DISK_JOURNALS,                   /* Journals of a disk, ... */
     LOG_COPIES_MIN = 2,                           /* ... and how few will do while no more devices are in service. */
     CALL_MS = 10 * 1000,                          /* A row's or a blob's turn; then it is tried again, or given up. */
     READ_MS = 30 * 1000,                          /* Bytes that no device gives for so long can't be read. */
@@ -88,7 +88,7 @@ struct head {
     uint32_t        owner;
     uint16_t        policy;
     bool            compress, dying, forming;
-    uint16_t        journal[LOG_COPIES];
+    uint16_t        journal[DISK_JOURNALS_MAX];
     uint32_t        journals;
     struct view     view;
     uint64_t        next_group, own_group;
@@ -161,7 +161,7 @@ struct mark {
 
 /* The journals as this writer uses them. */
 struct journals {
-    uint16_t device[LOG_COPIES];
+    uint16_t device[DISK_JOURNALS_MAX];
     uint32_t count;
     bool     anew;                                /* The next batch begins them anew. */
     bool     must_renew;                          /* The drives had no room for that when the disk was opened, ... */
@@ -540,7 +540,7 @@ void          commit_note_no_space(struct disk *disk);   /* The first batch can'
 WAITS void    commit_task(void *disk);
 
 /* --- journals.c --- */
-uint32_t  journals_choose(const struct disk *disk, const uint16_t *not, uint32_t not_count, uint16_t ret_devices[LOG_COPIES]);
+uint32_t  journals_choose(const struct disk *disk, const uint16_t *not, uint32_t not_count, uint16_t ret_devices[DISK_JOURNALS_MAX]);
 WAITS int journals_open(struct disk *disk, const uint16_t *devices, uint32_t count, struct disk_log_state *ret_states,
                         uint32_t *ret_good);
 /* A device that is named again as a journal may still have batches that were never acknowledged, of a writer who died. When journals begin with nothing
@@ -549,6 +549,8 @@ WAITS int journals_open(struct disk *disk, const uint16_t *devices, uint32_t cou
 WAITS int journals_append(struct disk *disk, const struct batch *batch, uint64_t seq);
 /* 'why': what the log says of the lost ones. 0: they are not lost. -ENOSPC: the journals are as they were. */
 WAITS int journals_renew(struct disk *disk, uint32_t lost, int why);
+/* Are they all in one room, although the witness has given up none? They are renewed before the next batch then. */
+bool      journals_lack_a_room(const struct disk *disk);
 /* Bits of journals that are on devices which are to be empty, as long as there are as many others. */
 uint32_t  journals_unwanted(const struct disk *disk);
 uint32_t journals_min(const struct disk *disk);   /* The fewest journals with which it takes writes. */
