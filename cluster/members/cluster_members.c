@@ -268,6 +268,7 @@ static int follow_start(struct cloud *cloud)
 /* What there is to make rings of: machines with drives, and their drives. One that does not answer may be there by mistake. */
 struct muster {
     uint32_t machines, drives, silent;
+    bool     has_witness;   /* Which counts as neither. */
 };
 static struct muster muster(const struct cloud *cloud)
 {
@@ -278,14 +279,24 @@ static struct muster muster(const struct cloud *cloud)
         uint32_t drives = 0;
         for (uint32_t j = 0; j < plan->device_count; j++)
             drives += plan->devices[j].node == plan->nodes[i].id;
-        if (drives == 0 || !plan->nodes[i].record || plan->nodes[i].record->left || node_is_witness(plan->nodes[i].record))
+        if (drives == 0 || !plan->nodes[i].record || plan->nodes[i].record->left)
             continue;
-        m.machines++;
-        m.drives += drives;
+        bool is_witness = node_is_witness(plan->nodes[i].record);
+        m.has_witness = m.has_witness || is_witness;
+        m.machines += !is_witness;
+        m.drives += is_witness ? 0 : drives;
         if (plan->nodes[i].id != plan->node_id && !cloud->detector->view[i].up)
             m.silent = plan->nodes[i].id;
     }
     return m;
+}
+
+static bool has_enough_drives(const struct cloud_plan *plan, struct muster m)
+{
+    for (const struct policy *p = plan->policies; p < plan->policies + plan->policy_count; p++)
+        if (m.drives < policy_fragments(p) || m.drives + m.has_witness < policy_row_replicas(p))
+            return false;
+    return true;
 }
 
 WAITS static int has_rings(struct cloud *cloud, bool *ret)
@@ -307,7 +318,7 @@ WAITS static int wait_for_machines(struct cloud *cloud, struct error *err)
             return error_set(err, rc, "control store: %s", error_text(rc));
         if (rings)
             return 0;
-        if (m.drives >= policy_drives(policy_widest(plan)) && m.machines >= cloud->members->machines && !m.silent)
+        if (has_enough_drives(plan, m) && m.machines >= cloud->members->machines && !m.silent)
             return 0;
         if (said == 0 || env_now(cloud->env) - said > SAY_EVERY_MS * NS_PER_MS) {
             log_info("cloud.waiting", "for=machines machines=%u of=%u drives=%u of=%u silent_node=%u "

@@ -29,6 +29,8 @@ static const struct ring_device *usable(const struct blob_client *client, const 
 
     if (!device || !client->directory.device_up(client->directory.ctx, id) || (demand >= BLOB_TAKES && blob_is_full(client, id)))
         return NULL;
+    if (blob_is_given_up(client, device))
+        return NULL;
     return demand == BLOB_QUICK && !blob_distant(client, device) && pace_slow(client->paces, id) ? NULL : device;
 }
 

@@ -40,6 +40,7 @@ enum {
     PATIENCE_S = 120,                /* For one segment, besides blob_extra_time(). */
     SIBLING_MS = 1000,               /* On a full link, a fragment may take so much longer than ... */
     SIBLING_TIMES = 3,               /* ... this multiple of another fragment's time. */
+    OTHER_ROOM_MS = 1000,            /* A late read waits so long before it asks the other room. */
     LOOK_MS = 100,                   /* Between looks at a segment that is queued. */
     SHARED_AHEAD_BYTES = 16 * 1024 * 1024,   /* Of the readers of one loop that wait for devices, ... */
     AHEAD_BYTES_MIN = 2 * 1024 * 1024,       /* ... but so much for each. */
@@ -382,13 +383,25 @@ static int64_t queued_time(const struct blob_reader *r, const struct segment_rea
     return 0;
 }
 
+/* Reads stay in their room: a busy drive is no reason to load the link between the rooms. */
+static bool hedge_would_cross(struct blob_reader *r, const struct segment_read *s, int64_t now)
+{
+    if (!rooms_exist(r->client->directory.rooms) || now - s->asked_at >= OTHER_ROOM_MS * NS_PER_MS)
+        return false;
+    for (uint32_t f = 0; f < fragments(s); f++)
+        if (s->tries[f] == 0 && distance(r, s, f) < FAR)
+            return false;
+    return true;
+}
+
 /* Those that fly are late: asks for as many others, unless that was done too often lately. */
 static void hedge(struct blob_reader *r, struct segment_read *s)
 {
     int64_t  now = env_now(r->client->env), patience = s->hedge_at - s->asked_at;
     uint32_t late = (uint32_t)__builtin_popcount(s->flying);
 
-    if (now - s->asked_at < queued_time(r, s) + blob_readers_extra_time(r->client, s->bytes)) {   /* Another call would only lengthen the same queue. */
+    if (now - s->asked_at < queued_time(r, s) + blob_readers_extra_time(r->client, s->bytes) ||   /* Another call would only lengthen the same queue. */
+        hedge_would_cross(r, s, now)) {
         s->hedge_at = now + LOOK_MS * NS_PER_MS;
         return;
     }

@@ -15,6 +15,12 @@ static inline uint32_t blob_room_out(const struct blob_client *client)
     return rooms_exist(client->directory.rooms) ? rooms_out(client->directory.rooms, env_now(client->env)) : 0;
 }
 
+/* Copies in a room that is out count for nothing, or a writer there could go on behind a cut. */
+static inline bool blob_is_given_up(const struct blob_client *client, const struct ring_device *drive)
+{
+    return rooms_exist(client->directory.rooms) && drive && drive->zone == blob_room_out(client);
+}
+
 /* Bits of the fragments that belong in a room that is out. They get no stand-in, which would fill the other room. */
 uint32_t blob_places_excused(const struct blob_places *places);
 

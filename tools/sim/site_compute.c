@@ -91,11 +91,12 @@ int site_compute_start(struct cloud *cloud, struct error *err)
         rc = network_agent_start(&network, &host->agent, err);
     if (rc)
         return rc;
+    bool has_rooms = rooms_witness(cloud->plan) != NULL; /* One host may then have to run all servers. */
     const struct nova_host_options options = {.name = host->name,
                                               .directory = "srv/servers",
                                               .network = host->agent,
                                               .disk_gb = DISK_GB,
-                                              .reserved_memory_mib = NOVA_RESERVED_MEMORY_AUTO,
+                                              .reserved_memory_mib = has_rooms ? 0 : NOVA_RESERVED_MEMORY_AUTO,
                                               .keep = true,
                                               .storage_ready = cloud_storage_seen,
                                               .ctx = cloud};

@@ -15,13 +15,14 @@ enum {
     START_S = 90,
     SERVICE_S = 30, /* As the manual promises it. */
     SERVERS_S = 30, /* After that. */
+    SETTLE_S = 14,  /* A host that has just started testifies against another only after three renewals. */
     ELECTION_MS_MAX = 3000,
     SECOND_FAULT_S_MAX = 30,
     REBUILD_DELAY_S = 55, /* Longer than a second fault with a start, and shorter than the first. */
     RECOVERY_S = 300,
     ROOM_DISTANCE_US = 1000,
     WITNESS_DISTANCE_US = 10000,
-    UPLOAD_BYTES = 2 * REPLICA_CHUNK_BYTES + 1,
+    UPLOAD_BYTES = 2 * REPLICA_CHUNK_BYTES,
     /* The loss of each place, each one-way cut, and each cut both ways. */
     PLACE_FAULTS = 4 * PLACES,
     MACHINE_FAULTS = 6
@@ -251,6 +252,7 @@ static void run_episode(struct rooms_run *run, uint64_t fault)
     enum rooms_place leader = PLACES;
     bool has_second = draw(run, 3), is_early = has_second && draw(run, 2);
 
+    pass(run, SETTLE_S * UINT64_C(1000));
     site_write_begin(site, rooms_node_in(run, (enum rooms_place)draw(run, ROOMS)), &upload);
     pass(run, draw(run, 40));
     add_place_fault(run, fault);

@@ -8,7 +8,7 @@
 
 enum {
     BLOB_BYTES = 2 * ROW_INLINE_MAX,
-    LARGE_BYTES = 2 * REPLICA_CHUNK_BYTES + 1,
+    LARGE_BYTES = 2 * REPLICA_CHUNK_BYTES,
     BESIDES_BYTES = 64 * 1024, /* What guests and other clients may send meanwhile. */
     HANG_MS = 400,             /* Too short for anybody to take a room for lost. */
     COPIES_IN_A_ROOM = 2

@@ -2,6 +2,7 @@
  * that have gone silent. It never does both for one revision of a lease. */
 #include "base/mutant.h"
 #include "compute/server/life/lease_private.h"
+#include "compute/server/life/zones.h"
 
 static bool has_node(const uint32_t *nodes, size_t count, uint32_t node)
 {
@@ -89,6 +90,9 @@ WAITS static int hear(struct lease *l, const Rs__NovaPlea *plea, uint32_t from, 
         const Rs__NovaLease *lease = lease_of(l, seen);
         if (!lease || lease->node != from)
             continue;
+        /* Its pleas may still arrive through a link that is cut one way, and would hold its servers for ever. */
+        if (host_room_is_out(l->nova, seen->name) && !named_mutant("room-vouched-for"))
+            return error_set(err, -E_UNAVAILABLE, "its room is out");
         if (seen->expired || seen->forced_down || lease->fenced ||
             (plea->idle && has_idled_too_long(l, seen)))
             return error_set(err, -E_FENCED, "its lease has expired");

@@ -250,7 +250,7 @@ static uint32_t count_wanted(const struct disk *disk)
     return spans_rooms(disk) ? DISK_JOURNALS_MAX : LOG_COPIES;
 }
 
-/* Of the room that has fewer. 0 in a cloud without two rooms. */
+/* Of the room that has fewer, unless that room is out. 0 in a cloud without two rooms. */
 static uint32_t count_in_each_room(const struct disk *disk, const uint16_t *devices, uint32_t count)
 {
     const struct rooms *rooms = disk->service->o.directory.rooms;
@@ -262,6 +262,9 @@ static uint32_t count_in_each_room(const struct disk *disk, const uint16_t *devi
         for (int room = 0; drive && room < ROOMS; room++)
             in[room] += drive->zone == rooms->zone[room];
     }
+    for (int room = 0; rooms_exist(rooms) && room < ROOMS; room++)
+        if (rooms->zone[room] == room_out(disk))
+            return in[!room];
     return in[0] < in[1] ? in[0] : in[1];
 }
 
@@ -328,6 +331,13 @@ static uint32_t pick(const struct ring *ring, const struct blob_promise *promise
     return are_spread(ring, promise, ret_devices, count) ? count : 0;
 }
 
+static bool may_hold_journal(const struct disk *disk, const struct ring_device *drive)
+{
+    uint32_t out = room_out(disk);
+
+    return drive->weight > 0 && !(out && drive->zone == out) && (!ring_is_witness(drive) || named_mutant("witness-journal"));
+}
+
 /* Of the devices that the ring has for the disk, and then the others, those in different domains: present, and with a share of the data.
  * 0 if they would not survive what is promised. */
 uint32_t journals_choose(const struct disk *disk, const uint16_t *not, uint32_t not_count, uint16_t ret_devices[DISK_JOURNALS_MAX])
@@ -347,8 +357,7 @@ uint32_t journals_choose(const struct disk *disk, const uint16_t *not, uint32_t 
 
         if (i >= set.count + (uint32_t)RING_HANDOFF_MAX)   /* One that joins may be all that its host has. */
             id = set.joining[i - set.count - RING_HANDOFF_MAX];
-        if (id != RING_NONE && is_present(&absent, id) && ring_device(ring, id)->weight > 0 &&
-            (!ring_is_witness(ring_device(ring, id)) || named_mutant("witness-journal")))
+        if (id != RING_NONE && is_present(&absent, id) && may_hold_journal(disk, ring_device(ring, id)))
             candidate[candidates++] = id;
     }
     /* A machine without room, such as one that returns with old garbage, must not stop the writes if the others will do. */
@@ -497,8 +506,9 @@ bool journals_lack_a_room(const struct disk *disk)
 {
     struct absent absent = { .directory = &disk->service->o.directory };
 
-    return spans_rooms(disk) && count_in_each_room(disk, disk->journals.device, disk->journals.count) == 0 &&
-           promise_of(disk, &absent).domains[RING_ZONE] > 0 && !named_mutant("room-journals-stay");
+    if (!rooms_exist(absent.directory->rooms) || count_in_each_room(disk, disk->journals.device, disk->journals.count) > 0)
+        return false;
+    return room_out(disk) || (promise_of(disk, &absent).domains[RING_ZONE] > 0 && !named_mutant("room-journals-stay"));
 }
 
 uint32_t journals_unwanted(const struct disk *disk)

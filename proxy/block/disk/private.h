@@ -549,7 +549,7 @@ WAITS int journals_open(struct disk *disk, const uint16_t *devices, uint32_t cou
 WAITS int journals_append(struct disk *disk, const struct batch *batch, uint64_t seq);
 /* 'why': what the log says of the lost ones. 0: they are not lost. -ENOSPC: the journals are as they were. */
 WAITS int journals_renew(struct disk *disk, uint32_t lost, int why);
-/* Are they all in one room, although the witness has given up none? They are renewed before the next batch then. */
+/* Does a room that is not out lack one? They are renewed before the next batch then. */
 bool      journals_lack_a_room(const struct disk *disk);
 /* Bits of journals that are on devices which are to be empty, as long as there are as many others. */
 uint32_t  journals_unwanted(const struct disk *disk);
