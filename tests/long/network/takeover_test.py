@@ -9,6 +9,7 @@ import signal
 import socket
 import time
 
+from testkit.address_owners import ETH_P_ALL, Wire, in_background
 from testkit.balancer_lab import Octavia, listener, serve
 from testkit.cases import require, run_each
 from testkit.cloud import PROGRAM, Report, check, until
@@ -16,7 +17,6 @@ from testkit.failover_lab import Routed, form, reachable, set_links
 from testkit.guest_net import open_tap, run, usable
 from testkit.network_lab import Switch, namespaces, sh
 from testkit.package_hosts import dropping
-from testkit.wire import ETH_P_ALL, Wire, in_background
 
 LINK_S = 5   # As the manual promises it.
 WATCH_S = 2   # Twenty requests for each address.

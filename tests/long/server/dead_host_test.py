@@ -14,6 +14,7 @@ import subprocess
 import time
 from pathlib import Path
 
+from testkit.address_owners import Wire, in_background
 from testkit.advice import following
 from testkit.cloud import PASSWORD, TOP, Report, check, until
 from testkit.compute_hosts import attached
@@ -25,7 +26,6 @@ from testkit.network_lab import BASE, Switch
 from testkit.one_cloud import NEUTRON, OBJECTS, call
 from testkit.package_hosts import PackageHost, freeze, hang, isolate, power_off, without_store
 from testkit.server_lab import SLOW_S, ServerLab
-from testkit.wire import Wire, in_background
 
 PUBLIC = '10.9.0.100'
 LEASE_S = 20
