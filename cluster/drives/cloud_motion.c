@@ -63,11 +63,14 @@ static bool device_up(void *ctx, uint16_t device)
     return !cloud_heard_all(cloud) || cloud->directory.device_up(cloud->directory.ctx, device);
 }
 
+/* To another node, or with its node to another failure domain. */
 static bool carried(void *ctx, struct ring_device *device)
 {
     const struct cloud_device *d = cloud_find_device(ctx, device->id);
 
-    if (!d || d->left || d->node == device->node)
+    if (!d || d->left)
+        return false;
+    if (d->node == device->node && d->zone == device->zone && strcmp(d->host, device->host) == 0)
         return false;
     device->node = d->node;
     device->region = d->region;

@@ -82,6 +82,16 @@ static int place_node(struct cloud *cloud, const Rs__ClusterNode *record, struct
     return cloud->detector->watching && !reused ? cloud_devices_watch_node(cloud, place) : 0;
 }
 
+static void follow_domains(struct cloud_plan *plan, const Rs__ClusterNode *record)
+{
+    for (struct cloud_device *drive = plan->devices; drive < plan->devices + plan->device_count; drive++) {
+        if (drive->node != record->id)
+            continue;
+        drive->zone = record->zone;
+        drive->host = record->host;
+    }
+}
+
 int roster_take_node(struct cloud *cloud, struct slice value, bool *ret_joined, struct error *err)
 {
     struct cloud_plan *plan = cloud->growing;
@@ -96,6 +106,7 @@ int roster_take_node(struct cloud *cloud, struct slice value, bool *ret_joined, 
         if (node->id != record->id)
             continue;
         node->record = record; /* Its address stays what this process began with. */
+        follow_domains(plan, record);
         if (!record->left)
             node->departure = 0;
         else if (!node->departure)
