@@ -75,6 +75,7 @@ void rooms_tell(const struct cloud *cloud, Rs__NodeStatusReply *status)
     status->rooms_heard = r->hears;
     if (rooms_is_witness(cloud) && r->recalled && r->verdict.out != ROOM_NONE)
         status->room_out = r->known.zone[r->verdict.out];
+    status->rooms_united = rooms_is_witness(cloud) && r->united;
 }
 
 static void take_verdict(struct cloud *cloud, uint32_t zone, int64_t asked_at)
@@ -90,8 +91,10 @@ static void take_verdict(struct cloud *cloud, uint32_t zone, int64_t asked_at)
 void rooms_hear(struct cloud *cloud, uint32_t place, const Rs__NodeStatusReply *status, int64_t asked_at)
 {
     cloud->detector->view[place].rooms_heard = status->rooms_heard;
-    if (node_is_witness(cloud->plan->nodes[place].record))
-        take_verdict(cloud, status->room_out, asked_at);
+    if (!node_is_witness(cloud->plan->nodes[place].record))
+        return;
+    take_verdict(cloud, status->room_out, asked_at);
+    cloud->rooms->united = status->rooms_united;
 }
 
 /* --- The witness. --- */
@@ -167,6 +170,7 @@ WAITS static void judge(struct cloud *cloud)
         (void)cloud_write_file(cloud, ROOMS_VERDICT_FILE, text, NULL); /* It tells health of a failure. */
     }
     r->verdict = next;
+    r->united = !next.parted && report[0].heard && report[1].heard;
     take_verdict(cloud, next.out == ROOM_NONE ? 0 : r->known.zone[next.out], env_now(cloud->env));
 }
 

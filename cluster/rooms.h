@@ -17,6 +17,7 @@ struct cloud_rooms {
     uint32_t hears;        /* As NodeStatusReply.rooms_heard. */
     uint32_t acted_out;    /* The verdict that the node has last acted on. */
     bool sidelined;        /* This node's room is out, and the node does not hear the other one. */
+    bool united;           /* As the witness last told NodeStatusReply.rooms_united. */
     bool recalled, saving; /* The witness's file was read; is being read or written. */
     struct room_verdict verdict; /* The witness's. */
 };

@@ -223,6 +223,6 @@ json_t *health_report_encode(const struct health_report *report)
         json_object_set_new(unlisted, f->name, json_integer(++left_out[f->check]));
     }
     free(groups);
-    return json_pack("{s:s, s:o, s:o*}", "status", health_level_names[report->level], "checks", listed,
-                     "unlisted", unlisted);
+    return json_pack("{s:s, s:o, s:o*, s:o*}", "status", health_level_names[report->level], "checks", listed,
+                     "unlisted", unlisted, "tolerates_room", report->tolerates_room ? json_true() : NULL);
 }

@@ -172,6 +172,7 @@ void finding_list_done(struct finding_list *list);
 struct health_report {
     enum health_level level, by_check[HEALTH_CHECK_COUNT];
     bool levels_only;             /* The caller wants no lists. */
+    bool tolerates_room;          /* The cloud has two rooms, and could lose either now. */
     struct finding_list findings; /* The errors first. */
     struct finding_list near;     /* Subjects that pass so narrowly that an open alert must not clear yet. */
 };

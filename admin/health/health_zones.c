@@ -114,11 +114,13 @@ static const char *find_obstacle(const struct judging *j, char why[CAUSE_MAX])
     for (uint32_t i = 0; i < j->plan->node_count; i++) {
         const Rs__ClusterNode *node = present(j, i);
 
-        if (!node || !(node->roles & NODE_CONTROL) || node->id == j->plan->node_id || j->cloud->detector->view[i].up)
+        if (!node || !(node->roles & (NODE_CONTROL | NODE_PROXY)) || node->id == j->plan->node_id || j->cloud->detector->view[i].up)
             continue;
-        snprintf(why, CAUSE_MAX, "%s %u is down", node_is_witness(node) ? "the witness, node" : "control node", node->id);
+        snprintf(why, CAUSE_MAX, "%s %u is down", node_is_witness(node) ? "the witness, node" : "node", node->id);
         return why;
     }
+    if (!j->cloud->rooms->united)
+        return "the witness has not yet heard that the rooms reach each other";
     for (const struct policy *p = j->plan->policies; p < j->plan->policies + j->plan->policy_count; p++) {
         struct stored_tolerance stored = p->removed ? (struct stored_tolerance){0} : cluster_survey_tolerance(j->cloud, p);
 
@@ -156,6 +158,8 @@ static void check_rooms(const struct judging *j, bool is_any_needed)
         found_routine(j, CHECK_ZONE_NEEDED, CATCH_UP_GRACE_S, SUBJECT_CLUSTER,
                       "bring back what is down, and wait for repair; 'ringstack repair status' shows the progress",
                       "the loss of a room is not tolerated now: %s", obstacle);
+    else
+        j->report->tolerates_room = !is_any_needed;
 }
 
 /* Each room holds all data, so each must have room for what the fuller one holds. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "ring/builder.h"
+#include "ring/rooms.h"
 #include "ring/tier.h"
 #include "ring/tolerance.h"
 #include "tests/lib/compare.h"
@@ -283,12 +284,41 @@ static void capacity__a_small_extra_machine_gets_only_its_share(void **state)
     builder_free(c.builder);
 }
 
+/* The witness has a tiny weight, as after the conversion. */
+static void rooms__each_has_two_rows_whatever_their_sizes(void **state)
+{
+    static const unsigned hosts[][ROOMS] = {{2, 2}, {1, 1}, {3, 1}, {2, 7}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++) {
+        struct cluster c = {0};
+        uint32_t zone[ROOMS];
+
+        create(&c, 5, BUILDER_OVERLOAD_AUTO);
+        for (unsigned room = 0; room < ROOMS; room++)
+            for (unsigned host = 0; host < hosts[i][room]; host++)
+                add_host(&c, 1, room + 1, 2, 100 * (room + 1));
+        struct ring *before = converge(&c);
+        assert_false(ring_find_rooms(before, zone));
+        assert_true(ring_needs_zone(before, 2, 1, 1) || ring_needs_zone(before, 2, 1, 2));
+        add_host(&c, 1, RING_WITNESS_ZONE, 1, 1);
+        struct ring *ring = converge(&c);
+        assert_true(ring_find_rooms(ring, zone) && zone[0] == 1 && zone[1] == 2);
+        assert_false(ring_needs_zone(ring, 2, 1, 1) || ring_needs_zone(ring, 2, 1, 2));
+        assert_true(ring_needs_zone(ring, 0, 1, RING_WITNESS_ZONE));
+        ring_unref(before);
+        ring_unref(ring);
+        builder_free(c.builder);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(tolerance__two_two_and_three_drives_survive_a_machine),
         cmocka_unit_test(tolerance__two_uneven_zones_do_not_crowd_a_host),
         cmocka_unit_test(tolerance__every_claim_holds_on_random_topologies),
+        cmocka_unit_test(rooms__each_has_two_rows_whatever_their_sizes),
         cmocka_unit_test(capacity__the_surplus_of_one_machine_is_unusable),
         cmocka_unit_test(capacity__a_small_extra_machine_gets_only_its_share),
     };

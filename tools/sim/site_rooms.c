@@ -201,13 +201,14 @@ static const char *find_warning(struct rooms_run *run)
     static char text[FINDING_TEXT_MAX];
     struct health_report report;
 
-    text[0] = '\0';
+    snprintf(text, sizeof text, "health does not say that a room may be lost");
     health_report(&run->base.site.node[SITE_FIRST].process->cloud, &report);
     for (const struct health_finding *f = report.findings.first; f; f = f->next)
         if (f->check == CHECK_ZONE_NEEDED || f->check == CHECK_ROOM_OUT || f->check == CHECK_STARTING)
             snprintf(text, sizeof text, "health says: %.900s", f->cause);
+    bool is_tolerated = report.tolerates_room;
     health_report_done(&report);
-    return text[0] ? text : NULL;
+    return is_tolerated ? NULL : text;
 }
 
 /* --- The run. --- */

@@ -181,6 +181,46 @@ static void groups__keep_together_or_apart(void **state)
     assert_string_equal(choose(&s, NULL), "big");
 }
 
+static uint32_t zone_of(void *ctx, uint32_t node)
+{
+    (void)ctx;
+    return node;
+}
+
+static void put_in_zone(const char *name, uint32_t zone)
+{
+    Rs__NovaHost *host = record_copy(&world.arena, mirror_get(&world.mirror, SERVER_HOST, name)->message);
+
+    host->node = zone;
+    put(arena_printf(&world.arena, "host/%s", name), &host->base);
+}
+
+static void anti_affinity__prefers_another_failure_zone_to_more_memory(void **state)
+{
+    static char       *policies[] = { "anti-affinity", "soft-anti-affinity" };
+    static struct nova nova = { .options.zone_of = zone_of };
+    Rs__NovaServer     s = RS__NOVA_SERVER__INIT;
+    Rs__NovaFlavorCopy f = RS__NOVA_FLAVOR_COPY__INIT;
+    Rs__NovaGroup      g = RS__NOVA_GROUP__INIT;
+    const char        *why;
+
+    (void)state;
+    s.id = "new";
+    s.group_id = g.id = GROUP;
+    g.project_id = "project";
+    add_server("one", "small");
+    put_in_zone("small", 1);
+    put_in_zone("big", 1);
+    put_in_zone("east", 2);
+    for (size_t i = 0; i < sizeof policies / sizeof *policies; i++) {
+        g.policy = policies[i];
+        put("group/" GROUP, &g.base);
+        nova.rest.mirror = world.mirror;
+        const struct schedule schedule = { .mirror = &world.mirror, .server = &s, .flavor = &f, .now_us = NOW_US, .arena = &world.arena, .nova = &nova };
+        assert_string_equal(schedule_choose(&schedule, &why)->name, "east");
+    }
+}
+
 static void add_trait(const char *host, char *trait)
 {
     Rs__PlacementProvider *p = record_copy(&world.arena, mirror_get(&world.mirror, PROVIDER, host)->message);
@@ -222,6 +262,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(filters__take_hosts_away, open_world, close_world),
         cmocka_unit_test_setup_teardown(groups__keep_together_or_apart, open_world, close_world),
+        cmocka_unit_test_setup_teardown(anti_affinity__prefers_another_failure_zone_to_more_memory, open_world, close_world),
         cmocka_unit_test_setup_teardown(secure_boot__prefers_the_certificates_of_2023, open_world, close_world),
     };
 

@@ -195,7 +195,7 @@ def each(value, count):
 class Rack:
     """`with Rack() as rack:` forms the cluster, and waits until all drives are in service.
 
-    'drives', 'program', 'roles' and 'settings' (keys of [self]) are for all machines, or lists with an entry for each.
+    'drives', 'drive_mib', 'program', 'roles' and 'settings' (keys of [self]) are for all machines, or lists with an entry for each.
     'init' has more options of `cluster init`. fail_reads() needs uring=False. Clocks can be shifted before the `with`.
     'classes' has the class of each machine's first drive, second drive, and so on.
     The machines' logs are kept if the `with` ends in an exception, or if a case of 'report' has failed."""
@@ -210,8 +210,8 @@ class Rack:
         self.policies, self.init, self.settings = policies, init, each(settings or {}, machines)
         self.classes, self.roles, self.report = classes, roles, report
         self.logs = os.path.join(TOP, os.environ.get('B', 'build'), 'logs', logs)
-        layouts = zip(each(drives, machines), each(program, machines))
-        self.machines = [RackMachine(i + 1, *layout, drive_mib, xfs, uring) for i, layout in enumerate(layouts)]
+        layouts = zip(each(drives, machines), each(program, machines), each(drive_mib, machines))
+        self.machines = [RackMachine(i + 1, *layout, xfs, uring) for i, layout in enumerate(layouts)]
         with open(ROOM + '/password', 'w') as f:
             f.write(PASSWORD + '\n')
 

@@ -1,0 +1,136 @@
+#!/usr/bin/env tests/python
+"""Goal: a running cloud becomes one of two rooms, health tells the truth about them, and either room can go on.
+Method: one machine is each room, and the second has small drives. tests/long/cluster/two_rooms_test.py has guests."""
+import json
+import os
+import time
+
+from testkit.advice import findings, following, names
+from testkit.cloud import PROGRAM, until, until_seen
+from testkit.hosts import BASE, Report, address, check, enclose, missing
+from testkit.rack import Rack, RackMachine
+
+MIB = 1 << 20
+SMALL_DRIVE_MIB = 160
+SERVICE_S = 30
+stored = {}
+
+
+def commands_of(machine):
+    return lambda *words: machine.command(*words, status=None)
+
+
+def store(machine, name, size):
+    body, client, began = os.urandom(size), machine.client(), time.monotonic()
+    until('the room takes a write', lambda: client.call('PUT', '/c/' + name, body)[0] == 201, SERVICE_S)
+    check(time.monotonic() - began < SERVICE_S)
+    stored[name] = body
+
+
+def check_stored(machine):
+    client = machine.client()
+    for name, body in stored.items():
+        check(client.call('GET', '/c/' + name)[2] == body, name)
+
+
+def await_tolerance(machine):
+    until_seen('the loss of a room is not tolerated', machine.health, lambda report: report.get('tolerates_room'), 150,
+               pause=0.5)
+
+
+def join(rack, machine, *options, status=0):
+    token = json.loads(rack.machines[0].command('cluster', 'token', '--json').stdout)['token']
+    return machine.command('cluster', 'join', token, '--config', machine.dir + '/conf', '--port-base', BASE,
+                           '--address', address(machine.node) + ':6200', *options, status=status)
+
+
+def new_machine(node):
+    return RackMachine(node, 1, PROGRAM, 400, False, True)
+
+
+def test_needs(rack):
+    a, _ = rack.machines
+    check(a.client().call('PUT', '/c')[0] == 201)
+    store(a, 'row', 100)
+    store(a, 'blob', 3 * MIB)
+    check('zone_needed' not in names(commands_of(a)))
+    needs = a.command('cluster', 'two-rooms', '--yes', status=1).stdout
+    check('two zones' in needs and 'a witness must join' in needs, needs)
+    check('no policy' in a.command('cluster', 'two-rooms', '--keep', 'ec-9-9', status=1).stderr)
+    check([policy['name'] for policy in a.status()['policies']] == ['replicated-3'])
+
+
+def test_conversion(rack):
+    a, b = rack.machines
+    a.command('cluster', 'set-zone', 2, b.node)
+    with following(commands_of(a), zone_needed='ringstack cluster two-rooms') as advice:
+        check({f['subject'] for f in findings(commands_of(a)) if f['name'] == 'zone_needed'} == {'zone 1/1', 'zone 1/2'})
+        witness = new_machine(3)
+        join(rack, witness, '--witness', '--drive', witness.drives[0])
+        rack.machines.append(witness)
+        witness.start()
+        until('the witness is in service', lambda: a.command('cluster', 'two-rooms', status=None).returncode == 0)
+        check('all data of policy replicated-3 moves to replicated-4' in advice.run())
+        a.command('cluster', 'two-rooms', '--yes')
+        await_tolerance(a)
+    check([policy['name'] for policy in a.status()['policies']] == ['replicated-4'])
+    check('Nothing is left' in b.command('cluster', 'two-rooms', '--yes').stdout)
+    check_stored(b)
+
+
+def test_witness(rack):
+    a, _, witness = rack.machines
+    check(a.status()['devices'][-1]['blob_bytes'] == 0)
+    check(os.path.exists(a.data + '/tls/ca-key.pem') and not os.path.exists(witness.data + '/tls/ca-key.pem'))
+    check('witness' in witness.command('cluster', 'set-roles', 'storage', 'proxy', status=1).stderr)
+    other = new_machine(4)
+    check('node 3 is the witness' in join(rack, other, '--witness', status=1).stderr)
+    check('give --zone 1 or --zone 2' in join(rack, other, '--drive', other.drives[0], status=1).stderr)
+
+
+def test_loss(left, lost):
+    lost.kill()
+    with following(commands_of(left), room_out='bring that room or its link back'):
+        store(left, f'without-{lost.node}', 3 * MIB)
+        check_stored(left)
+        check(not left.health().get('tolerates_room'))
+        lost.start()
+    await_tolerance(left)
+
+
+def test_space(a, b):
+    b.kill()
+    client, filler = a.client(), bytes(SMALL_DRIVE_MIB * MIB)
+    store(a, 'first', MIB)
+    check(client.call('PUT', '/c/filler', filler)[0] == 201)
+    with following(commands_of(a), zone_capacity='delete data') as advice:
+        check(advice.found['zone_capacity']['subject'] == 'zone 1/2', advice.found)
+        check(client.call('DELETE', '/c/filler')[0] == 204)
+        b.start()
+
+
+def main():
+    report = Report()
+    if missing():
+        report.skip('two rooms', 'needs ' + missing())
+        report.exit()
+    enclose()
+    with Rack(machines=2, policies='replicated-3', drive_mib=[400, SMALL_DRIVE_MIB], logs='rooms', report=report) as rack:
+        a, b = rack.machines
+        until('the version is stored', lambda: all(m.status()['version'] == '0.6' for m in rack.machines))
+        with report.test('the conversion says what it needs, and changes nothing without it'):
+            test_needs(rack)
+        with report.test('health names both zones until the cloud is converted', essential=True):
+            test_conversion(rack)
+        with report.test('the witness holds no blob and no CA key, and other machines must name their room'):
+            test_witness(rack)
+        with report.test('each room goes on without the other, and has what was written while it was out'):
+            test_loss(a, b)
+            test_loss(b, a)
+        with report.test('health names a room that lacks the space for what the other holds'):
+            test_space(a, b)
+    report.exit()
+
+
+if __name__ == '__main__':
+    main()
