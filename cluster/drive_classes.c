@@ -252,6 +252,13 @@ static bool is_index(const char *ring)
     return !slice_starts(slice_str(ring), SLICE(OBJECT_RING));
 }
 
+const char *drive_class_of_policy(const struct drive_classes *classes, const char *policy)
+{
+    const Rs__ClassBinding *binding = find_binding(classes, policy);
+
+    return binding ? binding->name : "";
+}
+
 const char *drive_class_of_ring(const struct drive_classes *classes, const char *ring)
 {
     const Rs__ClassBinding *binding =

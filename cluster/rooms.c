@@ -66,6 +66,40 @@ uint32_t rooms_vote_weight(const struct cloud *cloud, const Rs__ClusterNode *vot
     return voters[!room] ? voters[!room] : 1;
 }
 
+/* 0 for a drive that holds no data of that ring in the zone. */
+static uint64_t bytes_in_room(const struct cloud *cloud, const struct ring *ring, uint32_t zone, uint32_t place)
+{
+    const struct cloud_device *drive = &cloud->plan->devices[place];
+    const struct ring_device *listed = ring ? ring_device(ring, drive->id) : NULL;
+
+    if (drive->left || drive->zone != zone || !listed || listed->weight == 0)
+        return 0;
+    return cloud->detector->room[place].total_bytes ?: drive->size_bytes;
+}
+
+uint64_t rooms_usable_bytes(const struct cloud *cloud, uint32_t zone)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    const struct policy *policy = plan->policies;
+    uint64_t total = 0, largest_drive = 0, largest_host = 0;
+
+    while (!policy->is_default)
+        policy++;
+    const struct ring *ring = cloud->directory.ring(cloud->directory.ctx, policy->index);
+    for (uint32_t i = 0; i < plan->device_count; i++) {
+        uint64_t drive = bytes_in_room(cloud, ring, zone, i), host = 0;
+
+        for (uint32_t k = i; drive && k < plan->device_count; k++)
+            if (strcmp(plan->devices[k].host, plan->devices[i].host) == 0)
+                host += bytes_in_room(cloud, ring, zone, k);
+        total += drive;
+        largest_drive = drive > largest_drive ? drive : largest_drive;
+        largest_host = host > largest_host ? host : largest_host;
+    }
+    uint64_t others = total - (largest_host < total ? largest_host : largest_drive);
+    return 2 * others < total ? 2 * others : total;
+}
+
 /* --- The status. --- */
 
 void rooms_tell(const struct cloud *cloud, Rs__NodeStatusReply *status)
@@ -170,7 +204,7 @@ WAITS static void judge(struct cloud *cloud)
         (void)cloud_write_file(cloud, ROOMS_VERDICT_FILE, text, NULL); /* It tells health of a failure. */
     }
     r->verdict = next;
-    r->united = !next.parted && report[0].heard && report[1].heard;
+    r->united = !next.parted && r->members_answer && report[0].heard && report[1].heard;
     take_verdict(cloud, next.out == ROOM_NONE ? 0 : r->known.zone[next.out], env_now(cloud->env));
 }
 

@@ -16,7 +16,8 @@ struct cloud_rooms {
     uint64_t ring_epoch;   /* Of the ring that gave the zones. */
     uint32_t hears;        /* As NodeStatusReply.rooms_heard. */
     uint32_t acted_out;    /* The verdict that the node has last acted on. */
-    bool sidelined;        /* This node's room is out, and the node does not hear the other one. */
+    bool members_answer;   /* Health has last found the control store and all its members in order. */
+    _Atomic bool sidelined; /* This node's room is out, and the node does not hear the other one. */
     bool united;           /* As the witness last told NodeStatusReply.rooms_united. */
     bool recalled, saving; /* The witness's file was read; is being read or written. */
     struct room_verdict verdict; /* The witness's. */
@@ -34,6 +35,10 @@ uint32_t rooms_zone_of(void *cloud, uint32_t node);
 /* What a node's vote on the public address weighs. Each room weighs the same, and the witness decides. */
 uint32_t rooms_vote_weight(const struct cloud *cloud, const Rs__ClusterNode *voter,
                            bool (*is_voter)(const struct cloud_node *node));
+
+/* The bytes that two copies may take on the default policy's drives in a room. The copies are on different hosts, or
+ * on different drives of the only host. So the largest of those holds no more than all the others. */
+uint64_t rooms_usable_bytes(const struct cloud *cloud, uint32_t zone);
 
 void rooms_tell(const struct cloud *cloud, Rs__NodeStatusReply *status);
 void rooms_hear(struct cloud *cloud, uint32_t place, const Rs__NodeStatusReply *status, int64_t asked_at);

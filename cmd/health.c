@@ -16,8 +16,8 @@ void health_print(const json_t *report)
     size_t i;
 
     printf("health: %s\n", string_of(report, "status"));
-    if (json_is_true(json_object_get(report, "tolerates_room")))
-        puts("The loss of either room is tolerated.");
+    if (string_of(report, "room_loss")[0])
+        printf("The loss of either room is %s.\n", string_of(report, "room_loss"));
     json_array_foreach(json_object_get(report, "checks"), i, check) {
         printf("%-6s %s: ", string_of(check, "status"), string_of(check, "name"));
         print_plain(stdout, string_of(check, "cause"));

@@ -3,11 +3,13 @@
 
 #include "base/log_event.h"
 #include "base/record.h"
+#include "cluster/cluster_survey.h"
 #include "cluster/drives/drives.h"
 #include "cluster/members/cluster_etcd.h"
 #include "admin/api/cluster_join.h"
 #include "cluster/drives/ring_direct.h"
 #include "cluster/ring_report.h"
+#include "cluster/rooms.h"
 
 enum { LOOK_MS = 200 };
 
@@ -119,7 +121,25 @@ WAITS static int check_dead(struct cloud *cloud, const Rs__ClusterNode *dead, co
     return 0;
 }
 
-/* Once the node is removed, its drives can never come back to complete a majority. */
+/* etcd takes no new member while another is down. The dead node must not be removed for a join that then fails. */
+WAITS static int check_other_members(struct cloud *cloud, uint32_t dead, struct error *err)
+{
+    for (uint32_t i = 0; i < cloud->plan->node_count; i++) {
+        const Rs__ClusterNode *node = cloud->plan->nodes[i].record;
+
+        if (!node || node->left || !(node->roles & NODE_CONTROL) || node->id == dead || node->id == cloud->plan->node_id)
+            continue;
+        uint32_t id = node->id;
+        if (!cluster_ask_node(cloud, i))
+            return error_set(err, -E_CONFLICT,
+                             "control node %u is down too; join with --roles that lack 'control', and add that role "
+                             "with 'cluster set-roles' once node %u is back or replaced", id, id);
+    }
+    return 0;
+}
+
+/* Once the node is removed, its drives can never come back to complete a majority.
+ * A room that has missed writes looks complete by the rings, and only its stored data tells otherwise. */
 static int check_readable(const struct cloud *cloud, uint32_t dead, struct error *err)
 {
     struct ring_drives drives = cloud_ring_drives(cloud);
@@ -127,7 +147,8 @@ static int check_readable(const struct cloud *cloud, uint32_t dead, struct error
     for (uint32_t i = 0; i < cloud->plan->policy_count; i++) {
         const struct policy *policy = &cloud->plan->policies[i];
 
-        if (policy_tolerance(cloud, policy, &drives).unavailable)
+        if (policy_tolerance(cloud, policy, &drives).unavailable ||
+            (rooms_exist(&cloud->rooms->known) && cluster_survey_tolerance(cloud, policy).unreadable))
             return error_set(
                 err, -E_CONFLICT,
                 "some data of %.64s is unavailable, and may need the drives of node %u; bring other nodes "
@@ -169,7 +190,9 @@ WAITS static int retire(struct cloud *cloud, uint32_t node, const struct new_mem
         rc = members_check_room(cloud->control, member, node, arena, err);
     if (rc || dead->left)
         return rc;
-    if (!force)
+    if (member->node.roles & NODE_CONTROL)
+        rc = check_other_members(cloud, node, err);
+    if (rc == 0 && !force)
         rc = check_readable(cloud, node, err);
     if (rc == 0 && cloud->plan->etcd_own) /* First: etcd takes no new member while one is down. */
         rc = cluster_etcd_remove(cloud, dead->address, err);

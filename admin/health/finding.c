@@ -208,6 +208,8 @@ static size_t count_in_group(struct group *groups, const struct health_finding *
 
 json_t *health_report_encode(const struct health_report *report)
 {
+    static const char *const room_losses[] = {[ROOM_LOSS_TOLERATED] = "tolerated",
+                                              [ROOM_LOSS_TOLERATED_IN_PART] = "tolerated in part"};
     struct group *groups = calloc(report->findings.count + 1, sizeof *groups);
     json_int_t left_out[HEALTH_CHECK_COUNT] = {0};
 
@@ -223,6 +225,6 @@ json_t *health_report_encode(const struct health_report *report)
         json_object_set_new(unlisted, f->name, json_integer(++left_out[f->check]));
     }
     free(groups);
-    return json_pack("{s:s, s:o, s:o*, s:o*}", "status", health_level_names[report->level], "checks", listed,
-                     "unlisted", unlisted, "tolerates_room", report->tolerates_room ? json_true() : NULL);
+    return json_pack("{s:s, s:o, s:o*, s:s*}", "status", health_level_names[report->level], "checks", listed,
+                     "unlisted", unlisted, "room_loss", room_losses[report->room_loss]);
 }

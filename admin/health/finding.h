@@ -168,11 +168,14 @@ bool finding_list_has(const struct finding_list *list, enum health_check check);
 json_t *finding_list_encode(const struct finding_list *list);
 void finding_list_done(struct finding_list *list);
 
+/* Could a cloud of two rooms lose either now? In part: all but the data of the policies that the findings name. */
+enum room_loss { ROOM_LOSS_NOT_TOLERATED, ROOM_LOSS_TOLERATED, ROOM_LOSS_TOLERATED_IN_PART };
+
 /* A report starts as zeros. */
 struct health_report {
     enum health_level level, by_check[HEALTH_CHECK_COUNT];
     bool levels_only;             /* The caller wants no lists. */
-    bool tolerates_room;          /* The cloud has two rooms, and could lose either now. */
+    enum room_loss room_loss;
     struct finding_list findings; /* The errors first. */
     struct finding_list near;     /* Subjects that pass so narrowly that an open alert must not clear yet. */
 };

@@ -7,6 +7,7 @@
 
 #include "base/progress.h"
 #include "cluster/members/cluster_etcd.h"
+#include "cluster/rooms.h"
 #include "cluster/cluster_survey.h"
 #include "cluster/drives/class_calls.h"
 #include "cluster/drives/drives.h"
@@ -83,6 +84,15 @@ WAITS static bool ask_member(struct cloud *cloud, uint32_t place, struct health_
     if (space.file_bytes > facts->etcd_bytes)
         facts->etcd_bytes = space.file_bytes;
     return true;
+}
+
+/* Also one that has not been silent for long enough to be reported. */
+static bool has_silent_member(const struct cloud *cloud)
+{
+    for (uint32_t i = 0; i < cloud->plan->node_count; i++)
+        if (cloud->services->health->member_silent_since[i])
+            return true;
+    return false;
 }
 
 WAITS static void ask_members(struct cloud *cloud, struct health_facts *facts)
@@ -235,6 +245,7 @@ WAITS static void gather(struct cloud *cloud, bool is_awaited)
             history->silent_at = began;
     }
     facts.backup_known = facts.control_code == 0;
+    cloud->rooms->members_answer = facts.control_code == 0 && !has_silent_member(cloud);
     /* These need the control store too, and would each wait for it. What fails stays unknown. */
     if (facts.control_code == 0 && cloud->operable)
         control_poll(cloud->control, gather_stored, &gathering);

@@ -6,6 +6,7 @@
 #include "base/mutant.h"
 #include "base/size_text.h"
 #include "cluster/cluster_survey.h"
+#include "cluster/members/access.h"
 #include "cluster/ring_report.h"
 #include "cluster/rooms.h"
 
@@ -63,13 +64,26 @@ static bool holds_control_store(const struct judging *j, const Rs__ClusterNode *
     return (j->plan->etcd_own || !j->plan->etcd.members) && 2 * controls.inside >= controls.all;
 }
 
-/* NULL: the zone can be lost. A policy that tolerates no drive has a check of its own. */
+/* A policy that the operator has kept beside the default one, although it needs a room. Its data is lost with that
+ * room, and the cloud goes on. */
+static bool is_exposed(const struct judging *j, const struct policy *p)
+{
+    const struct rooms *rooms = &j->cloud->rooms->known;
+    uint32_t region = access_record(j->cloud, j->plan->node_id)->region;
+
+    if (!rooms_exist(rooms) || p->is_default || p->successor)
+        return false;
+    return policy_needs_zone(j->cloud, p, region, rooms->zone[0]) || policy_needs_zone(j->cloud, p, region, rooms->zone[1]);
+}
+
+/* NULL: the zone can be lost. A further policy that tolerates no drive was chosen for data that may be lost. */
 static const char *find_dependence(const struct judging *j, const Rs__ClusterNode *zone, char why[CAUSE_MAX])
 {
     struct share proxies = count_nodes(j, zone, NODE_PROXY), voters = count_nodes(j, zone, NODE_STORAGE | NODE_PROXY);
 
     for (const struct policy *p = j->plan->policies; p < j->plan->policies + j->plan->policy_count; p++) {
-        if (p->removed || !policy_needs_zone(j->cloud, p, zone->region, zone->zone))
+        if (p->removed || is_exposed(j, p) || (!p->is_default && !p->successor && policy_losses(p) == 0) ||
+            !policy_needs_zone(j->cloud, p, zone->region, zone->zone))
             continue;
         snprintf(why, CAUSE_MAX, "data of policy %s would be unavailable", p->name);
         return why;
@@ -119,12 +133,14 @@ static const char *find_obstacle(const struct judging *j, char why[CAUSE_MAX])
         snprintf(why, CAUSE_MAX, "%s %u is down", node_is_witness(node) ? "the witness, node" : "node", node->id);
         return why;
     }
+    if (!j->cloud->rooms->members_answer)
+        return "the control store, or one of its members, does not answer";
     if (!j->cloud->rooms->united)
-        return "the witness has not yet heard that the rooms reach each other";
+        return "the witness has not yet found both rooms and all members of the control store in order";
     for (const struct policy *p = j->plan->policies; p < j->plan->policies + j->plan->policy_count; p++) {
         struct stored_tolerance stored = p->removed ? (struct stored_tolerance){0} : cluster_survey_tolerance(j->cloud, p);
 
-        if (p->removed || (stored.verified && stored.most[RING_ZONE]))
+        if (p->removed || is_exposed(j, p) || (stored.verified && stored.most[RING_ZONE]))
             continue;
         if (stored.ring.domains[RING_ZONE] == 0)
             return "a drive is out of service";
@@ -158,14 +174,27 @@ static void check_rooms(const struct judging *j, bool is_any_needed)
         found_routine(j, CHECK_ZONE_NEEDED, CATCH_UP_GRACE_S, SUBJECT_CLUSTER,
                       "bring back what is down, and wait for repair; 'ringstack repair status' shows the progress",
                       "the loss of a room is not tolerated now: %s", obstacle);
-    else
-        j->report->tolerates_room = !is_any_needed;
+    else if (!is_any_needed)
+        j->report->room_loss = ROOM_LOSS_TOLERATED;
+}
+
+static void check_exposed_policies(const struct judging *j)
+{
+    for (const struct policy *p = j->plan->policies; p < j->plan->policies + j->plan->policy_count; p++) {
+        if (p->removed || !is_exposed(j, p))
+            continue;
+        found(j, CHECK_ZONE_NEEDED, HEALTH_WARN, subject_named(KIND_POLICY, "%s", p->name),
+              "keep only data there that may be lost; 'ringstack cluster two-rooms' says how it would move",
+              "the data of policy %s does not survive the loss of a room", p->name);
+        if (j->report->room_loss == ROOM_LOSS_TOLERATED)
+            j->report->room_loss = ROOM_LOSS_TOLERATED_IN_PART;
+    }
 }
 
 /* Each room holds all data, so each must have room for what the fuller one holds. */
 static void check_space(const struct judging *j, const Rs__ClusterNode *zone)
 {
-    uint64_t size = 0, used[2] = {0}; /* Outside of the zone, and inside. */
+    uint64_t size = rooms_usable_bytes(j->cloud, zone->zone), used[2] = {0}; /* Outside of the zone, and inside. */
     char name[ZONE_NAME_MAX], has[SIZE_TEXT_MAX], needs[SIZE_TEXT_MAX];
 
     for (uint32_t i = 0; i < j->plan->device_count; i++) {
@@ -176,12 +205,11 @@ static void check_space(const struct judging *j, const Rs__ClusterNode *zone)
         if (drive->left || drive->zone == RING_WITNESS_ZONE)
             continue;
         used[inside] += told->blob_bytes + told->index_bytes;
-        size += inside ? (told->total_bytes ?: drive->size_bytes) : 0;
     }
     uint64_t most = used[0] > used[1] ? used[0] : used[1];
     if (size && most > size / 100 * FILL_PERCENT_MAX)
         found(j, CHECK_ZONE_CAPACITY, HEALTH_WARN, subject_zone(zone), "add drives to that room, or delete data",
-              "%s lacks the space to carry the cloud: its two copies take %s, and its drives have %s",
+              "%s lacks the space to carry the cloud: its two copies take %s, and its drives can hold %s",
               name_zone(zone, name), size_text(needs, (long long)most), size_text(has, (long long)size));
 }
 
@@ -231,6 +259,8 @@ void health_check_zones(const struct judging *j)
         if (has_rooms)
             check_space(j, zone[i]);
     }
-    if (has_rooms)
-        check_rooms(j, is_any_needed);
+    if (!has_rooms)
+        return;
+    check_rooms(j, is_any_needed);
+    check_exposed_policies(j);
 }

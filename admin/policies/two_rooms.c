@@ -4,24 +4,28 @@
 #include "admin/handlers.h"
 #include "admin/policies/growth.h"
 #include "admin/proxy_call.h"
+#include "admin/services.h"
 #include "base/size_text.h"
+#include "cluster/drives/class_calls.h"
 #include "cluster/drives/drive_parts.h"
 #include "cluster/drives/ring_direct.h"
 #include "cluster/ring_report.h"
 #include "cluster/rooms.h"
+#include "compute/server/hosts_admin.h"
 
 #define ROOMS_POLICY "replicated-4"
 enum { COPIES_IN_A_ROOM = 2, ROW_REPLICAS = 2 * COPIES_IN_A_ROOM + 1, FILL_PERCENT_MAX = 90 };
+enum { UNFLUSHED_BYTES = 1 << 20 }; /* Stands for the newest rows, which the drives do not count yet. */
 
 struct room {
     uint32_t region, zone;
     uint32_t controls, proxies, computes, drives;
-    uint64_t size_bytes;
 };
 
 struct conversion {
     struct cloud *cloud;
     const json_t *keep;
+    struct drive_classes classes;
     json_t *needs, *steps;
     struct room room[ROOMS];
     uint32_t zones;
@@ -82,6 +86,32 @@ static bool is_kept(const struct conversion *c, const struct policy *policy)
 static bool has_to_move(const struct conversion *c, const struct policy *policy)
 {
     return !policy->successor && !suits_rooms(policy) && !is_kept(c, policy);
+}
+
+/* "" for any class. */
+static const char *class_of(const struct conversion *c, const char *policy)
+{
+    return drive_class_of_policy(&c->classes, policy);
+}
+
+/* The target takes the place of the default policy, also on the drives. */
+static const char *target_class(const struct conversion *c)
+{
+    return class_of(c, default_policy(c->cloud->plan)->name);
+}
+
+static bool needs_binding(const struct conversion *c)
+{
+    return strcmp(class_of(c, target_name(c->cloud->plan)), target_class(c)) != 0;
+}
+
+static bool needs_auto_restart(const struct conversion *c)
+{
+    json_t *hosts = c->cloud->services->nova ? nova_hosts_report(c->cloud->services->nova) : NULL;
+    bool needs = json_array_size(json_object_get(hosts, "hosts")) && !json_is_true(json_object_get(hosts, "auto_restart"));
+
+    json_decref(hosts);
+    return needs;
 }
 
 /* --- What it needs. --- */
@@ -146,7 +176,6 @@ WAITS static int count_drives(struct conversion *c, struct error *err)
         if (!room || !listed || listed->weight == 0)
             continue;
         room->drives++;
-        room->size_bytes += told->total_bytes;
         c->blob_bytes += told->blob_bytes;
         c->index_bytes += told->index_bytes;
     }
@@ -168,12 +197,14 @@ static uint64_t estimate_data_bytes(const struct conversion *c)
 
 static uint64_t estimate_metadata_bytes(const struct conversion *c)
 {
-    return c->index_bytes / ring_held_width(cloud_index_ring(c->cloud, cloud_root_replicas(c->cloud->plan)));
+    return UNFLUSHED_BYTES +
+           c->index_bytes / ring_held_width(cloud_index_ring(c->cloud, cloud_root_replicas(c->cloud->plan)));
 }
 
 static void check_room(struct conversion *c, const struct room *room, const struct room *other, bool moves)
 {
     uint64_t needed = COPIES_IN_A_ROOM * (estimate_data_bytes(c) + estimate_metadata_bytes(c));
+    uint64_t usable = rooms_usable_bytes(c->cloud, room->zone);
     char has[SIZE_TEXT_MAX], needs[SIZE_TEXT_MAX];
 
     if (room->controls < other->controls || room->controls == 0)
@@ -186,12 +217,12 @@ static void check_room(struct conversion *c, const struct room *room, const stru
     if (room->drives < COPIES_IN_A_ROOM)
         say(c->needs, "zone %u needs %d drives in the rings, and has %u; see 'ringstack ring add'", room->zone,
             COPIES_IN_A_ROOM, room->drives);
-    else if (moves && needed > room->size_bytes / 100 * FILL_PERCENT_MAX)
-        say(c->needs, "zone %u needs more drives: two copies take up to %s, and its drives have %s", room->zone,
-            size_text(needs, (long long)needed), size_text(has, (long long)room->size_bytes));
+    else if (moves && needed > usable / 100 * FILL_PERCENT_MAX)
+        say(c->needs, "zone %u needs more drives, evenly in its machines: two copies take up to %s, and it can hold %s",
+            room->zone, size_text(needs, (long long)needed), size_text(has, (long long)usable));
 }
 
-static void check_witness(struct conversion *c)
+WAITS static void check_witness(struct conversion *c)
 {
     char needs[SIZE_TEXT_MAX];
 
@@ -199,8 +230,9 @@ static void check_witness(struct conversion *c)
         say(c->needs, "a witness must join from a third place: ringstack cluster join TOKEN --witness");
         return;
     }
-    uint64_t size = c->cloud->detector->room[c->witness - c->cloud->plan->devices].total_bytes;
-    if (!c->cloud->directory.device_up(c->cloud, c->witness->id))
+    bool is_up = cloud_device_ask(c->cloud, c->witness); /* The witness may have started a moment ago. */
+    uint64_t size = c->cloud->detector->room[c->witness - c->cloud->plan->devices].total_bytes ?: c->witness->size_bytes;
+    if (!is_up)
         say(c->needs, "the witness's drive %u must be in service", c->witness->id);
     else if (estimate_metadata_bytes(c) > size / 100 * FILL_PERCENT_MAX)
         say(c->needs, "the witness needs a larger drive: the metadata takes %s",
@@ -218,6 +250,10 @@ static void check_policies(struct conversion *c)
         if (has_to_move(c, plan->classes[i].policy))
             say(c->needs, "storage class %s uses policy %s, which cannot move; give --keep %s", plan->classes[i].name,
                 plan->classes[i].policy->name, plan->classes[i].policy->name);
+    for (const struct policy *p = plan->policies; p < plan->policies + plan->policy_count; p++)
+        if (has_to_move(c, p) && class_of(c, p->name)[0] && strcmp(class_of(c, p->name), target_class(c)) != 0)
+            say(c->needs, "policy %s would leave its drive class %s; give --keep %s, or unbind it with "
+                "'ringstack cluster bind %s any'", p->name, class_of(c, p->name), p->name, p->name);
 }
 
 static bool moves_data(const struct conversion *c)
@@ -273,6 +309,10 @@ static void list_steps(struct conversion *c)
             size_text(size, (long long)estimate_metadata_bytes(c)));
     if (strcmp(default_policy(plan)->name, target) != 0)
         say(c->steps, "%s, with two copies in each room, becomes the default policy", target);
+    if (needs_binding(c))
+        say(c->steps, "%s uses the drive class %s", target, target_class(c)[0] ? target_class(c) : DRIVE_CLASS_ANY);
+    if (needs_auto_restart(c))
+        say(c->steps, "automatic restart is turned on, so that a lost room's servers start in the other");
     for (const struct policy *p = plan->policies; p < plan->policies + plan->policy_count; p++)
         if (has_to_move(c, p))
             say(c->steps, "all data of policy %s moves to %s, and %s is removed for good", p->name, target, p->name);
@@ -335,6 +375,9 @@ WAITS static int change_policies(const struct conversion *c, struct error *err)
 
     if (!find_policy(plan, target))
         rc = call(c->cloud, cluster_add_policy, json_pack("{s:s}", "name", target), err);
+    if (rc == 0 && needs_binding(c))
+        rc = call(c->cloud, class_call_bind,
+                  json_pack("{s:s, s:s}", "subject", target, "class", target_class(c)[0] ? target_class(c) : DRIVE_CLASS_ANY), err);
     if (rc == 0 && strcmp(default_policy(plan)->name, target) != 0)
         rc = call(c->cloud, growth_set_default, json_pack("{s:s}", "policy", target), err);
     for (const struct policy *p = plan->policies; rc == 0 && p < plan->policies + plan->policy_count; p++)
@@ -346,6 +389,10 @@ WAITS static int change_policies(const struct conversion *c, struct error *err)
 /* Buckets can follow only once their metadata has its replicas. */
 WAITS static int apply(const struct conversion *c, const char **ret_waits, struct error *err)
 {
+    int rc = needs_auto_restart(c) ? nova_set_auto_restart(c->cloud->services->nova, true) : 0;
+
+    if (rc)
+        return cloud_store_error(err, rc);
     if (!any_lacks_witness(c))
         return change_policies(c, err);
     *ret_waits = c->cloud->rebalance->paused ? "the rebalance is paused; run 'ringstack ring resume'"
@@ -371,8 +418,12 @@ int two_rooms_call(struct cloud *cloud, const json_t *request, json_t **ret_answ
     struct conversion c = {
         .cloud = cloud, .keep = json_object_get(request, "keep"), .needs = json_array(), .steps = json_array()};
     const char *waits = NULL;
+    struct arena arena;
     int rc = check_request(&c, err);
 
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    if (rc == 0)
+        rc = drive_classes_read(cloud, &arena, &c.classes, err);
     if (rc == 0)
         rc = find_needs(&c, err);
     if (rc == 0)
@@ -381,6 +432,7 @@ int two_rooms_call(struct cloud *cloud, const json_t *request, json_t **ret_answ
         rc = apply(&c, &waits, err);
     if (rc == 0)
         *ret_answer = json_pack("{s:O, s:O, s:s*}", "needs", c.needs, "steps", c.steps, "waits", waits);
+    arena_done(&arena);
     json_decref(c.needs);
     json_decref(c.steps);
     return rc;

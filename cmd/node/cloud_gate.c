@@ -3,6 +3,7 @@
 #include "base/http/failure.h"
 #include "cluster/credential_lease.h"
 #include "cluster/readiness.h"
+#include "cluster/rooms.h"
 #include "cmd/node/assembly.h"
 #include "control/barrier.h"
 #include "proxy/aws/auth.h"
@@ -29,6 +30,8 @@ WAITS static bool gate_records(void *ctx, struct http_request *rq)
     struct cloud *cloud = ctx;
     int64_t now = env_now(rq->env), deadline = now + CONTROL_CALL_MS * NS_PER_MS;
 
+    if (cloud->rooms->sidelined) /* It may still read the store through the witness. */
+        return refuse(rq);
     for (;;) {
         int rc = barrier_wait(cloud->barrier, now, env_now(rq->env) + BARRIER_PATIENCE_MS * NS_PER_MS);
 
@@ -46,7 +49,9 @@ WAITS static bool gate_records(void *ctx, struct http_request *rq)
 /* For what needs only users and keys, and has to go on without the control store. On any loop. */
 WAITS static bool gate_credentials(void *ctx, struct http_request *rq)
 {
-    return credential_lease_take(ctx) || refuse(rq);
+    struct cloud *cloud = ctx;
+
+    return (!cloud->rooms->sidelined && credential_lease_take(cloud)) || refuse(rq);
 }
 
 void cloud_outlast_leases(void *ctx, struct http_request *rq)

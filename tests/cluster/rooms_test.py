@@ -1,51 +1,15 @@
 #!/usr/bin/env tests/python
 """Goal: a running cloud becomes one of two rooms, health tells the truth about them, and either room can go on.
 Method: one machine is each room, and the second has small drives. tests/long/cluster/two_rooms_test.py has guests."""
-import json
 import os
-import time
 
 from testkit.advice import findings, following, names
-from testkit.cloud import PROGRAM, until, until_seen
-from testkit.hosts import BASE, Report, address, check, enclose, missing
-from testkit.rack import Rack, RackMachine
+from testkit.cloud import until
+from testkit.hosts import Report, check, enclose, missing
+from testkit.rack import Rack
+from testkit.rooms import MIB, add_witness, await_tolerance, check_stored, commands_of, join, new_machine, store
 
-MIB = 1 << 20
 SMALL_DRIVE_MIB = 160
-SERVICE_S = 30
-stored = {}
-
-
-def commands_of(machine):
-    return lambda *words: machine.command(*words, status=None)
-
-
-def store(machine, name, size):
-    body, client, began = os.urandom(size), machine.client(), time.monotonic()
-    until('the room takes a write', lambda: client.call('PUT', '/c/' + name, body)[0] == 201, SERVICE_S)
-    check(time.monotonic() - began < SERVICE_S)
-    stored[name] = body
-
-
-def check_stored(machine):
-    client = machine.client()
-    for name, body in stored.items():
-        check(client.call('GET', '/c/' + name)[2] == body, name)
-
-
-def await_tolerance(machine):
-    until_seen('the loss of a room is not tolerated', machine.health, lambda report: report.get('tolerates_room'), 150,
-               pause=0.5)
-
-
-def join(rack, machine, *options, status=0):
-    token = json.loads(rack.machines[0].command('cluster', 'token', '--json').stdout)['token']
-    return machine.command('cluster', 'join', token, '--config', machine.dir + '/conf', '--port-base', BASE,
-                           '--address', address(machine.node) + ':6200', *options, status=status)
-
-
-def new_machine(node):
-    return RackMachine(node, 1, PROGRAM, 400, False, True)
 
 
 def test_needs(rack):
@@ -65,11 +29,7 @@ def test_conversion(rack):
     a.command('cluster', 'set-zone', 2, b.node)
     with following(commands_of(a), zone_needed='ringstack cluster two-rooms') as advice:
         check({f['subject'] for f in findings(commands_of(a)) if f['name'] == 'zone_needed'} == {'zone 1/1', 'zone 1/2'})
-        witness = new_machine(3)
-        join(rack, witness, '--witness', '--drive', witness.drives[0])
-        rack.machines.append(witness)
-        witness.start()
-        until('the witness is in service', lambda: a.command('cluster', 'two-rooms', status=None).returncode == 0)
+        add_witness(rack, 3)
         check('all data of policy replicated-3 moves to replicated-4' in advice.run())
         a.command('cluster', 'two-rooms', '--yes')
         await_tolerance(a)
@@ -93,7 +53,7 @@ def test_loss(left, lost):
     with following(commands_of(left), room_out='bring that room or its link back'):
         store(left, f'without-{lost.node}', 3 * MIB)
         check_stored(left)
-        check(not left.health().get('tolerates_room'))
+        check('room_loss' not in left.health())
         lost.start()
     await_tolerance(left)
 

@@ -206,7 +206,7 @@ static const char *find_warning(struct rooms_run *run)
     for (const struct health_finding *f = report.findings.first; f; f = f->next)
         if (f->check == CHECK_ZONE_NEEDED || f->check == CHECK_ROOM_OUT || f->check == CHECK_STARTING)
             snprintf(text, sizeof text, "health says: %.900s", f->cause);
-    bool is_tolerated = report.tolerates_room;
+    bool is_tolerated = report.room_loss == ROOM_LOSS_TOLERATED;
     health_report_done(&report);
     return is_tolerated ? NULL : text;
 }
