@@ -131,6 +131,17 @@ static struct room *room_of(struct conversion *c, uint32_t region, uint32_t zone
     return &c->room[i];
 }
 
+/* A node that has started a moment ago is not yet up for the failure detector. */
+WAITS static void check_nodes(struct conversion *c)
+{
+    const struct cloud_plan *plan = c->cloud->plan;
+
+    for (uint32_t i = 0; i < plan->node_count; i++)
+        if (plan->nodes[i].id != plan->node_id && !cluster_left(plan, plan->nodes[i].id) &&
+            !c->cloud->detector->view[i].up && !cluster_ask_node(c->cloud, i))
+            say(c->needs, "node %u must be up", plan->nodes[i].id);
+}
+
 static void count_nodes(struct conversion *c)
 {
     const struct cloud_plan *plan = c->cloud->plan;
@@ -140,8 +151,6 @@ static void count_nodes(struct conversion *c)
 
         if (!node || node->left)
             continue;
-        if (node->id != plan->node_id && !c->cloud->detector->view[i].up)
-            say(c->needs, "node %u must be up", node->id);
         struct room *room = node_is_witness(node) ? NULL : room_of(c, node->region, node->zone);
         if (!room)
             continue;
@@ -266,6 +275,7 @@ static bool moves_data(const struct conversion *c)
 
 WAITS static int find_needs(struct conversion *c, struct error *err)
 {
+    check_nodes(c);
     count_nodes(c);
     int rc = count_drives(c, err);
     if (rc)
