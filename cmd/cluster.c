@@ -14,6 +14,7 @@
 #include "cmd/cluster/cluster_policies.h"
 #include "cmd/cluster/cluster_rebuild.h"
 #include "cmd/cluster/cluster_rooms.h"
+#include "cmd/cluster/cluster_roll.h"
 #include "cmd/cluster/cluster_shutdown.h"
 #include "cmd/cluster/cluster_stop.h"
 #include "cmd/backup/cluster_volume_backup.h"
@@ -184,6 +185,7 @@ static const struct subcommand commands[] = {
     { "set-address", "set the public address that moves between proxies", run_set_address },
     { "plain-http", "show who uses the APIs without TLS, and end that", cluster_run_plain_http },
     { .name = "Planned work" },
+    { "roll", "patch or reboot all machines in turn", cluster_run_roll },
     { "ok-to-stop", "tell whether a node can stop safely", cluster_run_ok_to_stop },
     { "maintenance", "suspend the automatic rebuild during planned downtime", cluster_run_maintenance },
     { "drain", "migrate all servers off a compute host", cluster_run_drain },

@@ -10,6 +10,7 @@
 #define KEY_AFTER KEY_PREFIX "after"
 #define KEY_MAX_PERCENT KEY_PREFIX "max-percent"
 #define KEY_MAINTENANCE KEY_PREFIX "maintenance/"
+#define KEY_ROLL KEY_MAINTENANCE "roll"
 
 static void take_setting(const struct cloud *cloud, const struct control_entry *entry,
                          struct rebuild_settings *settings)
@@ -24,6 +25,13 @@ static void take_setting(const struct cloud *cloud, const struct control_entry *
         settings->max_percent = number;
     if (!slice_starts(entry->key, SLICE(KEY_MAINTENANCE)) || settings->maintenance_count > CLOUD_NODES_MAX)
         return;
+    if (slice_equal(entry->key, SLICE(KEY_ROLL))) {
+        settings->roll = (uint32_t)number;
+        settings->roll_turn = entry->create_revision;
+    }
+    for (uint32_t i = 0; i < settings->maintenance_count; i++)
+        if (settings->maintenance[i] == number) /* By the operator and by a roll. */
+            return;
     if (number == 0 || cluster_is_member(cloud->plan, (uint32_t)number))
         settings->maintenance[settings->maintenance_count++] = (uint32_t)number;
 }
@@ -89,6 +97,10 @@ int rebuild_status(struct cloud *cloud, const json_t *request, json_t **ret_answ
         *ret_answer = json_pack("{s:I, s:I, s:o, s:O}", "after_seconds", (json_int_t)settings.after_s,
                                 "max_percent", (json_int_t)settings.max_percent, "maintenance",
                                 ids_json(settings.maintenance, settings.maintenance_count), "rings", rings);
+    if (rc == 0 && settings.roll && cluster_is_member(cloud->plan, settings.roll)) {
+        json_object_set_new(*ret_answer, "roll", json_integer(settings.roll));
+        json_object_set_new(*ret_answer, "roll_turn", json_integer((json_int_t)settings.roll_turn));
+    }
     json_decref(rings);
     return rc ? cloud_store_error(err, rc) : 0;
 }
@@ -147,6 +159,8 @@ WAITS static int take_turn(struct cloud *cloud, uint32_t node, const struct cont
     uint64_t revision, earlier = 0;
     int rc = control_txn(cloud->control, &is_new, 1, put, 1, &revision, NULL);
 
+    if (rc == -E_CONDITION && slice_equal(put->key, SLICE(KEY_ROLL)))
+        return error_set(err, -E_CONFLICT, "another roll has the turn");
     if (rc) /* If it has been in maintenance, all others have reckoned with that. */
         return rc == -E_CONDITION ? 0 : cloud_store_error(err, rc);
     rc = find_earlier(cloud, node, revision, checked_with, &earlier);
@@ -176,10 +190,33 @@ WAITS static int begin_checked(struct cloud *cloud, uint32_t node, const struct 
     return rc;
 }
 
+int rebuild_end_roll(struct cloud *cloud, uint32_t node)
+{
+    char text[24];
+
+    snprintf(text, sizeof text, "%u", node);
+    struct control_compare is_its = {
+        .kind = CONTROL_IF_VALUE, .key = SLICE(KEY_ROLL), .value = slice_str(text)};
+    struct control_op end = {.kind = CONTROL_DELETE, .key = is_its.key};
+    int rc = control_txn(cloud->control, &is_its, 1, &end, 1, NULL, NULL);
+    return rc == -E_CONDITION ? 0 : rc;
+}
+
+/* A machine that did not return from a roll, and was replaced, must not keep the turn. */
+WAITS static void end_roll_of_removed(struct cloud *cloud)
+{
+    struct rebuild_settings settings = {.roll = 0};
+
+    if (rebuild_settings_read(cloud, &settings) == 0 && settings.roll &&
+        !cluster_is_member(cloud->plan, settings.roll))
+        rebuild_end_roll(cloud, settings.roll);
+}
+
 int rebuild_maintenance(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     const json_t *on = json_object_get(request, "on"), *named = json_object_get(request, "node");
     json_int_t node = json_integer_value(named);
+    bool roll = named && json_is_true(json_object_get(request, "roll"));
     char key[sizeof KEY_MAINTENANCE + 24];
 
     if (named && (node < 1 || node > UINT32_MAX || !cluster_is_member(cloud->plan, (uint32_t)node)))
@@ -192,8 +229,15 @@ int rebuild_maintenance(struct cloud *cloud, const json_t *request, json_t **ret
             .kind = CONTROL_PUT, .key = op.key, .value = slice_from(op.key, strlen(KEY_MAINTENANCE))};
     else if (!named)
         op = (struct control_op){.kind = CONTROL_DELETE_PREFIX, .key = SLICE(KEY_MAINTENANCE)};
+    if (roll && json_is_true(on)) {
+        end_roll_of_removed(cloud);
+        op.key = SLICE(KEY_ROLL);
+        return begin_checked(cloud, (uint32_t)node, &op, request, ret_answer, err);
+    }
     if (named && json_is_true(on) && !json_is_true(json_object_get(request, "force")))
         return begin_checked(cloud, (uint32_t)node, &op, request, ret_answer, err);
-    int rc = control_txn(cloud->control, NULL, 0, &op, 1, NULL, NULL);
+    int rc = roll ? 0 : control_txn(cloud->control, NULL, 0, &op, 1, NULL, NULL);
+    if (rc == 0 && named && !json_is_true(on))
+        rc = rebuild_end_roll(cloud, (uint32_t)node);
     return rc ? cloud_store_error(err, rc) : rebuild_status(cloud, request, ret_answer, err);
 }

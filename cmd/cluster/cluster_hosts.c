@@ -3,13 +3,11 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
-#include "base/daemon.h"
 #include "base/typed.h"
-#include "cmd/client.h"
+#include "cmd/cluster/cluster_wait.h"
 
-enum { DRAIN_POLL_S = 1, DRAIN_TIMEOUT_S = 24 * 3600 };
+enum { DRAIN_POLL_MS = 1000, DRAIN_TIMEOUT_S = 24 * 3600 };
 
 /* By id, because a server's name may hold a terminal's control characters. */
 static void print_held(FILE *out, const json_t *servers)
@@ -100,19 +98,18 @@ static int judge_drain(const struct client *c, const json_t *host, const char *n
     if (left) {
         print_held(stderr, json_object_get(drain, "blocked"));
         fprintf(stderr, "%s: %s is not empty, and stays closed to new servers\n", c->command.name, name);
-    } else if (!c->json) {
-        printf("%s is empty; reopen it with: ringstack cluster drain %s --undo%s\n", name, name,
-               client_data_option(c));
     }
     return left != 0;
 }
 
-static int follow_drain(struct client *c, const char *name, uint64_t timeout_s)
+int cluster_drain(struct client *c, const char *name, uint64_t timeout_s)
 {
-    int64_t deadline_ms = daemon_now_ms() + (int64_t)timeout_s * 1000;
+    int64_t deadline_ms = wait_deadline(timeout_s);
     struct progress shown = {.left = -1};
 
-    while (daemon_now_ms() < deadline_ms) {
+    if (client_call(c, "POST", "/hosts/drain", json_pack("{s:s, s:b}", "host", name, "on", true), NULL))
+        return client_failed(c);
+    while (wait_goes_on(deadline_ms)) {
         json_t *report = NULL;
         if (client_call(c, "GET", "/hosts", NULL, &report))
             return client_failed(c);
@@ -122,7 +119,7 @@ static int follow_drain(struct client *c, const char *name, uint64_t timeout_s)
         json_decref(report);
         if (status >= 0)
             return status;
-        nanosleep(&(struct timespec){.tv_sec = DRAIN_POLL_S}, NULL);
+        wait_pause(DRAIN_POLL_MS);
     }
     fprintf(stderr, "%s: %s is not empty yet; the drain goes on\n", c->command.name, name);
     return 1;
@@ -152,12 +149,38 @@ int cluster_run_drain(int argc, char **argv)
         return client_run(&c, "GET", "/hosts", NULL, print_hosts);
     if (timeout_s && (undo || detach))
         return cli_usage(&c.command, "--timeout does not go with --undo or --detach");
-    json_t *request = json_pack("{s:s, s:b}", "host", argv[1], "on", !undo);
     if (undo || detach)
-        return client_run(&c, "POST", "/hosts/drain", request, print_hosts);
-    if (client_call(&c, "POST", "/hosts/drain", request, NULL))
-        return client_failed(&c);
-    return follow_drain(&c, argv[1], timeout_s ? timeout_s : DRAIN_TIMEOUT_S);
+        return client_run(&c, "POST", "/hosts/drain", json_pack("{s:s, s:b}", "host", argv[1], "on", !undo),
+                          print_hosts);
+    status = cluster_drain(&c, argv[1], timeout_s ? timeout_s : DRAIN_TIMEOUT_S);
+    if (status == 0 && !c.json)
+        printf("%s is empty; reopen it with: ringstack cluster drain %s --undo%s\n", argv[1], argv[1],
+               client_data_option(&c));
+    return status;
+}
+
+int cluster_spread(struct client *c, uint64_t timeout_s)
+{
+    for (int64_t end_ms = wait_deadline(timeout_s); wait_goes_on(end_ms);) {
+        json_t *answer = NULL;
+        if (client_call(c, "POST", "/hosts/spread", NULL, &answer))
+            return client_failed(c);
+        const json_t *move = json_object_get(answer, "began");
+        bool even = flag_of(answer, "even");
+        if (move)
+            printf("server %s migrates from %s to %s\n", string_of(move, "server"), string_of(move, "from"),
+                   string_of(move, "to"));
+        fflush(stdout);
+        json_decref(answer);
+        if (even) {
+            puts("no further server can move to an emptier host");
+            return client_run(c, "GET", "/hosts", NULL, print_hosts);
+        }
+        wait_pause(DRAIN_POLL_MS);
+    }
+    fprintf(stderr, "%s: %s; a migration that has begun goes on\n", c->command.name,
+            wait_signal() ? "interrupted" : "the time is up");
+    return 1;
 }
 
 int cluster_run_spread(int argc, char **argv)
@@ -173,25 +196,5 @@ int cluster_run_spread(int argc, char **argv)
                        .has_json = false};
     int status = client_parse(&c, argc, argv);
 
-    if (status >= 0)
-        return status;
-    for (int64_t end_ms = daemon_now_ms() + (int64_t)timeout_s * 1000; daemon_now_ms() < end_ms;) {
-        json_t *answer = NULL;
-        if (client_call(&c, "POST", "/hosts/spread", NULL, &answer))
-            return client_failed(&c);
-        const json_t *move = json_object_get(answer, "began");
-        bool even = flag_of(answer, "even");
-        if (move)
-            printf("server %s migrates from %s to %s\n", string_of(move, "server"), string_of(move, "from"),
-                   string_of(move, "to"));
-        fflush(stdout);
-        json_decref(answer);
-        if (even) {
-            puts("no further server can move to an emptier host");
-            return client_run(&c, "GET", "/hosts", NULL, print_hosts);
-        }
-        nanosleep(&(struct timespec){.tv_sec = DRAIN_POLL_S}, NULL);
-    }
-    fprintf(stderr, "%s: the time is up; a migration that has begun goes on\n", c.command.name);
-    return 1;
+    return status >= 0 ? status : cluster_spread(&c, timeout_s);
 }

@@ -3,11 +3,11 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/daemon.h"
 #include "base/release.h"
 #include "cluster/drives/stop.h"
+#include "cmd/cluster/cluster_wait.h"
 
 enum {
     RETRY_MS = 1000, /* After a no. */
@@ -18,15 +18,22 @@ struct asking {
     struct client *client;
     const struct stop_options *options;
     bool accept_down; /* A node that is down already needs no check. */
+    bool after_rolls; /* It waits while a roll has the turn. */
     struct stop_inquiry inquiry;
     enum stop_verdict verdict;
     json_t *obstacles;
     int64_t deadline_ms, told_ms;
 };
 
-static void pause_ms(int64_t ms)
+/* Asked before the obstacles, which cost a survey of the drives. */
+static int require_no_roll(struct client *client)
 {
-    nanosleep(&(struct timespec){.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000}, NULL);
+    json_t *rebuild = NULL;
+    int rc = client_call(client, "GET", "/rebuild", NULL, &rebuild);
+    json_int_t node = number_of(rebuild, "roll");
+
+    json_decref(rebuild);
+    return node ? error_set(&client->err, -E_CONFLICT, "another roll has the turn, at node %lld", node) : rc;
 }
 
 /* What cannot be found out is a no. Fails only for a node that does not exist. */
@@ -35,7 +42,9 @@ static int ask_once(struct asking *a)
     json_decref(a->obstacles);
     a->obstacles = NULL;
 
-    int rc = client_call(a->client, "GET", "/cluster/stop-obstacles",
+    int rc = a->after_rolls ? require_no_roll(a->client) : 0;
+    if (rc == 0)
+        rc = client_call(a->client, "GET", "/cluster/stop-obstacles",
                          stop_inquiry_request(&a->inquiry, daemon_now_ms()), &a->obstacles);
     if (rc == -ENOENT)
         return rc;
@@ -86,12 +95,12 @@ static int inquire(struct asking *a)
     int rc;
 
     a->inquiry.since_ms = daemon_now_ms();
-    while ((rc = ask_once(a)) == 0 && daemon_now_ms() < a->deadline_ms) {
+    while ((rc = ask_once(a)) == 0 && wait_goes_on(a->deadline_ms)) {
         if (a->verdict != STOP_CHECKING && !(a->verdict == STOP_NO && a->options->wait))
             break;
         if (a->options->wait)
             tell_wait(a);
-        pause_ms(a->verdict == STOP_NO ? RETRY_MS : STOP_POLL_MS);
+        wait_pause(a->verdict == STOP_NO ? RETRY_MS : STOP_POLL_MS);
     }
     return rc;
 }
@@ -206,12 +215,38 @@ int cluster_run_ok_to_stop(int argc, char **argv)
     return a.verdict != STOP_YES;
 }
 
+bool cluster_stop_is_outage(struct client *client, const struct stop_options *options)
+{
+    struct asking a = asking_of(client, options);
+
+    a.inquiry.since_ms = daemon_now_ms();
+    bool outage = ask_once(&a) == 0 && a.verdict == STOP_NEVER;
+    if (outage)
+        print_verdict(stderr, &a);
+    json_decref(a.obstacles);
+    return outage;
+}
+
+bool cluster_await_stop(struct client *client, const struct stop_options *options)
+{
+    struct asking a = asking_of(client, options);
+    int rc = inquire(&a);
+
+    if (rc)
+        client_failed(client);
+    else if (a.verdict != STOP_YES)
+        print_verdict(stderr, &a);
+    json_decref(a.obstacles);
+    return rc == 0 && a.verdict == STOP_YES;
+}
+
 /* --- Maintenance. --- */
 
 static int take_turn(struct asking *a, json_t **ret_answer)
 {
-    json_t *request = json_pack("{s:b, s:I, s:O}", "on", true, "node", (json_int_t)a->options->node,
-                                "checked_with", json_object_get(a->obstacles, "maintenance"));
+    json_t *request =
+        json_pack("{s:b, s:I, s:O, s:o*}", "on", true, "node", (json_int_t)a->options->node, "checked_with",
+                  json_object_get(a->obstacles, "maintenance"), "roll", flag_if_set(a->options->roll));
     int rc = client_call(a->client, "POST", "/rebuild/maintenance", request, ret_answer);
 
     if (rc == 0)
@@ -225,18 +260,21 @@ json_t *cluster_begin_maintenance(struct client *client, const struct stop_optio
     json_t *answer = NULL;
     int rc;
 
-    a.accept_down = true;
-    while ((rc = inquire(&a)) == 0 && a.verdict == STOP_YES && (rc = take_turn(&a, &answer)) == -E_CONFLICT &&
-           options->wait && daemon_now_ms() < a.deadline_ms)
-        pause_ms((int64_t)(options->node % 8) *
-                 STOP_POLL_MS); /* Two that both stepped back do not meet again. */
+    a.accept_down = !options->roll;
+    a.after_rolls = options->roll;
+    while ((rc = inquire(&a)) == 0 && a.verdict == STOP_YES && !wait_signal() &&
+           (rc = take_turn(&a, &answer)) == -E_CONFLICT && options->wait && wait_goes_on(a.deadline_ms))
+        wait_pause((int64_t)(options->node % 8 + 1) *
+                   STOP_POLL_MS); /* Two that both stepped back do not meet again. */
     if (rc) {
         client_failed(client);
     } else if (a.verdict == STOP_YES) {
         print_lines(stderr, "WARNING: outage: ", json_object_get(a.obstacles, "outage"));
     } else {
         print_verdict(stderr, &a);
-        fprintf(stderr, "%s: refused; use --wait, or --force to begin regardless\n", client->command.name);
+        if (!options->roll)
+            fprintf(stderr, "%s: refused; use --wait, or --force to begin regardless\n",
+                    client->command.name);
     }
     json_decref(a.obstacles);
     return answer;

@@ -39,6 +39,7 @@
 #include "cmd/node/assembly.h"
 #include "cmd/node/cloud_web_ports.h"
 #include "cmd/node/cloud_reboot.h"
+#include "cmd/node/cloud_roll.h"
 #include "cluster/members/cluster_etcd.h"
 #include "admin/health/disk_maintenance.h"
 #include "admin/api/cluster_join.h"
@@ -551,6 +552,7 @@ WAITS static void stop(struct cloud *cloud)
 
     cloud->stopping = true;
     disk_service_stopping(cloud->services->disks);
+    cloud_roll_stop();
     acme_stop(cloud);
     cloud_public_address_stop(cloud);
     cloud_drain(cloud);
@@ -647,6 +649,7 @@ WAITS static void main_task(void *arg)
     if (cloud->plan->sudo_user)
         data_share_credentials(cloud->plan->data);
     malloc_trim(0);
+    cloud_roll_start(cloud);
     announce(cloud);
     cloud_is_ready(cloud);
 }

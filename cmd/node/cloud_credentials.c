@@ -14,6 +14,7 @@
 #include "base/attention.h"
 #include "base/http/url.h"
 #include "base/log.h"
+#include "base/shell_quote.h"
 #include "admin/backup/control/reconcile.h"
 #include "cmd/node/cloud_https.h"
 #include "cluster/members/certificates.h"
@@ -25,26 +26,6 @@ enum { OPENRC_MAX = 4096, PASSWORD_LETTERS = 24, TURN_MS = 200 };
 
 static const struct slice made_key = { (const uint8_t *)CREDENTIALS_MADE_KEY, sizeof CREDENTIALS_MADE_KEY - 1 };
 static const struct slice made_s3_key = { (const uint8_t *)"cloud/s3-access-key", 19 };
-
-/* A value in single quotes for a shell file. */
-static const char *shell_quote(struct arena *arena, const char *text)
-{
-    char *out = arena_alloc(arena, strlen(text) * 4 + 3), *to = out;
-
-    if (!out)
-        return "''";
-    *to++ = '\'';
-    for (; *text; text++) {
-        if (*text == '\'') {
-            memcpy(to, "'\\''", 4);
-            to += 4;
-        } else {
-            *to++ = *text;
-        }
-    }
-    *to++ = '\'';
-    return out;
-}
 
 /* A value in double quotes for YAML. */
 static const char *yaml_quote(struct arena *arena, const char *text)
