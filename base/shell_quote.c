@@ -3,19 +3,13 @@
 
 const char *shell_quote(struct arena *arena, const char *text)
 {
-    char *out = arena_alloc(arena, strlen(text) * 4 + 3), *to = out;
+    uint8_t *out = arena_alloc(arena, strlen(text) * 4 + 3), *to = out;
 
     if (!out)
         return "''";
     *to++ = '\'';
-    for (; *text; text++) {
-        if (*text == '\'') {
-            memcpy(to, "'\\''", 4);
-            to += 4;
-        } else {
-            *to++ = *text;
-        }
-    }
-    *to++ = '\'';
-    return out;
+    for (; *text; text++)
+        to = slice_put(to, *text == '\'' ? SLICE("'\\''") : slice_of(text, 1));
+    *to = '\'';
+    return (const char *)out;
 }

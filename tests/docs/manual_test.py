@@ -44,6 +44,8 @@ def test_shell_syntax():
 def test_ringstack_commands():
     # Options are parsed from left to right, so a final --help is reached only if all others are valid.
     for arguments in invocations('ringstack'):
+        if '--' in arguments:   # After it, --help would be an operand, and the example would really run.
+            arguments = arguments[:arguments.index('--')]
         result = run(PROGRAM, *arguments, '--help')
         check(result.returncode == 0, result)
         verbs = [word for word in arguments[:2] if re.fullmatch('[a-z][a-z-]*', word)]
