@@ -3,9 +3,11 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "cmd/client.h"
+#include "cmd/cluster/cluster_wait.h"
+
+enum { LOOK_MS = 1000 };
 
 static size_t print_list(const json_t *answer, const char *name, const char *heading)
 {
@@ -31,7 +33,7 @@ static int ask(struct client *c, const struct cli_list *keep, bool apply, json_t
 /* Returns the exit status. */
 static int convert(struct client *c, const struct cli_list *keep)
 {
-    for (char shown[ERROR_TEXT_MAX] = "";; sleep(1)) {
+    for (char shown[ERROR_TEXT_MAX] = "";; wait_pause(LOOK_MS)) {
         json_t *answer = NULL;
 
         if (ask(c, keep, true, &answer))
