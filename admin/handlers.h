@@ -16,6 +16,9 @@ void cluster_metrics(const struct cloud *cloud, struct text *text);
 /* cluster_roles.c: POST /cluster/roles {"roles": "storage proxy", "token": for roles that it gains, "check": true to change nothing}, at the node itself. */
 WAITS int cluster_set_roles(struct cloud *cloud, const json_t *request, json_t **ret_answer,
                             struct error *err);
+/* address_check.c: GET /cluster/address-check {"address": "HOST:PORT"}: may this node have it? {"node": its id}. */
+WAITS int cluster_check_address(struct cloud *cloud, const json_t *request, json_t **ret_answer,
+                                struct error *err);
 /* cluster_add_policy.c: POST /cluster/add-policy {"name": "ec-4-2"}. */
 WAITS int cluster_add_policy(struct cloud *cloud, const json_t *request, json_t **ret_answer,
                              struct error *err);

@@ -247,8 +247,10 @@ static WAITS int peer_connect(struct tcp_peer *peer, struct purpose purpose, str
     struct rpc_tcp *tcp = peer->tcp;
     int64_t         deadline = tcp_in_ms(tcp, RPC_TCP_CONNECT_MS);
     struct conn    *conn = NULL;
-    int             rc = conn_connect(tcp->env, peer->address, deadline, &conn, err);
+    char            address[CONN_ADDRESS_MAX];
 
+    memcpy(address, peer->address, sizeof address);   /* It may change during the wait. */
+    int rc = conn_connect(tcp->env, address, deadline, &conn, err);
     if (rc < 0)
         return rc;
     if (tcp->options.client_tls)
@@ -545,6 +547,22 @@ int rpc_tcp_add_peer(struct rpc_tcp *tcp, uint32_t node, const char *address)
     rc = tcp_spawn(tcp, "rpc-connect", connect_task, peer);
     peer->has_address = rc == 0;
     return rc;
+}
+
+int rpc_tcp_set_peer(struct rpc_tcp *tcp, uint32_t node, const char *address)
+{
+    int rc = rpc_tcp_add_peer(tcp, node, address);
+
+    if (rc != -EEXIST)
+        return rc;
+    struct tcp_peer *peer = peer_find(tcp, node, 0);
+    if (strcmp(peer->address, address) == 0)
+        return 0;
+    snprintf(peer->address, sizeof peer->address, "%s", address);
+    peer->complained = false;
+    if (peer->made)
+        tcp_link_shut(peer->made);
+    return 0;
 }
 
 bool rpc_tcp_connected(const struct rpc_tcp *tcp, uint32_t node)

@@ -57,6 +57,8 @@ int rpc_tcp_join(struct rpc *rpc, struct rpc_tcp *first, struct rpc_tcp **ret_tc
 uint16_t rpc_tcp_port(const struct rpc_tcp *tcp);   /* 0 when it does not listen. */
 /* From now on connects to the node, "IP:PORT". -EEXIST, -E_LIMIT, -ENOMEM, -ECANCELED. */
 int rpc_tcp_add_peer(struct rpc_tcp *tcp, uint32_t node, const char *address);
+/* The same for a node that may be known by another address, whose connection then ends. No -EEXIST. */
+int rpc_tcp_set_peer(struct rpc_tcp *tcp, uint32_t node, const char *address);
 bool rpc_tcp_connected(const struct rpc_tcp *tcp, uint32_t node);
 bool rpc_tcp_has_older_peer(const struct rpc_tcp *tcp);   /* Is a node of the previous release connected? */
 /* The connection is the caller's. */

@@ -181,6 +181,7 @@ static const struct subcommand commands[] = {
     { "leave", "drain this node and remove it", cluster_run_leave },
     { "remove", "remove a lost node", run_remove },
     { "set-roles", "change the roles of this node", cluster_run_set_roles },
+    { "set-node-address", "change the address of this node", cluster_run_set_node_address },
     { "set-zone", "change the failure zone of nodes", cluster_run_set_zone },
     { "set-address", "set the public address that moves between proxies", run_set_address },
     { "plain-http", "show who uses the APIs without TLS, and end that", cluster_run_plain_http },

@@ -7,6 +7,7 @@
 int cluster_run_init(int argc, char **argv);
 int cluster_run_join(int argc, char **argv);
 int cluster_run_set_roles(int argc, char **argv);
+int cluster_run_set_node_address(int argc, char **argv);
 int cluster_run_set_zone(int argc, char **argv);
 int cluster_run_plain_http(int argc, char **argv);
 int cluster_run_token(int argc, char **argv);

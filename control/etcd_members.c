@@ -127,6 +127,14 @@ int control_etcd_promote(struct control *control, uint64_t id)
     return change(control, "/v3/cluster/member/promote", body, NULL, id, VOTING);
 }
 
+int control_etcd_move(struct control *control, uint64_t id, const char *peer)
+{
+    char body[CONTROL_ETCD_URL_MAX + 64];
+
+    snprintf(body, sizeof body, "{\"ID\":\"%llu\",\"peerURLs\":[\"%s\"]}", (unsigned long long)id, peer);
+    return change(control, "/v3/cluster/member/update", body, peer, 0, PRESENT);
+}
+
 int control_etcd_remove(struct control *control, uint64_t id)
 {
     char body[64];

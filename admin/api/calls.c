@@ -96,6 +96,7 @@ const struct admin_call admin_calls[] = {
     {POST("/cluster/remove", NULL, departure_call), .early = true, .members = {M("node", COUNT, 0), M("force", FLAG, 0)}},
     {POST("/cluster/roles", NULL, cluster_set_roles),
      .members = {M("roles", TEXT, ADMIN_REQUIRED), M("token", TEXT, 0), M("check", FLAG, 0), M("force", FLAG, 0)}},
+    {GET("/cluster/address-check", NULL, cluster_check_address), .members = {M("address", TEXT, ADMIN_REQUIRED)}},
     {POST("/cluster/zone", NULL, node_zone_set), AT(NODE, "set-zone"), .members = {M("zone", COUNT, ADMIN_REQUIRED), M("nodes", LIST, ADMIN_REQUIRED)}},
     {POST("/cluster/public-address", "/public-address", cluster_set_public_address), .members = {M("address", TEXT, ADMIN_REQUIRED)}},
     {GET("/cluster/plain-http", NULL, plain_http_show)},

@@ -24,6 +24,7 @@
 #include "admin/access_keys.h"
 #include "cluster/members/certificates.h"
 #include "cluster/members/cluster_members.h"
+#include "cluster/members/node_address.h"
 #include "cluster/members/roster.h"
 #include "cluster/version.h"
 #include "storage/row/row_sync.h"
@@ -180,6 +181,7 @@ static const struct part {
     {"patience with the control store", .start_quietly = bear_with_store},
     {"the cluster's version", .start = cluster_version_start},
     {"the failure detector", .start_quietly = start_clock},
+    {"the node's address", .start = node_address_settle},
     {"the rings", .start = cloud_rings_load},
     {"the drives' places", .start = roster_place_drives},
     {"the storage clients", .start = start_storage_clients},

@@ -41,6 +41,10 @@ int certificates_follow(struct cloud *cloud);
 /* Gets this node a certificate with other roles, which its record then has too. The texts may be NULL. */
 WAITS int certificates_change(struct cloud *cloud, uint32_t roles, const char *token,
                               const char *compute_name, struct error *err);
+/* The same for the address in this node's configuration. */
+WAITS int certificates_move(struct cloud *cloud, struct error *err);
+/* False: this node runs a member of etcd, which the others would refuse since the certificate lacks its address. */
+bool certificates_fit_etcd(const struct cloud *cloud);
 /* For a proxy without a certificate in its configuration: puts one of the cluster's CA into the plan. Unless it is
  * 'needed', its file may appear later. */
 WAITS int certificates_public(struct cloud *cloud, bool needed, struct error *err);

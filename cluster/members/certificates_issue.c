@@ -13,6 +13,7 @@
 #include "cluster/member_text.h"
 #include "cluster/ring_file.h"
 #include "cluster/members/access.h"
+#include "cluster/members/node_address.h"
 #include "proto/server.pb-c.h"
 
 enum {
@@ -221,6 +222,8 @@ WAITS static int certify(struct cloud *cloud, const struct rpc_request *request,
         rc = check_name(cloud, record->id, ask->compute_name, arena, err);
         record->compute_name = ask->compute_name;
     }
+    if (rc == 0 && ask->address[0] && strcmp(ask->address, record->address) != 0)
+        rc = node_address_change(cloud, record, ask->address, arena, err);
     if (rc == 0)
         rc = next_serial(request, record, arena, err);
     if (rc == 0)

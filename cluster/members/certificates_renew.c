@@ -155,12 +155,36 @@ int certificates_change(struct cloud *cloud, uint32_t roles, const char *token, 
     return renew_own(cloud, &ask, err);
 }
 
+int certificates_move(struct cloud *cloud, struct error *err)
+{
+    Rs__NodeCertify ask = RS__NODE_CERTIFY__INIT;
+
+    ask.address = (char *)cloud_node_address(cloud->plan, cloud->plan->node_id);
+    return renew_own(cloud, &ask, err);
+}
+
+bool certificates_fit_etcd(const struct cloud *cloud)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    char host[TOKEN_ADDRESS_MAX];
+    struct ca_facts facts;
+
+    if (!plan->etcd_own || !plan->control || !cloud->certificates->credential.node)
+        return true;
+    member_host(cloud_node_address(plan, plan->node_id), host);
+    return !ca_file_facts(plan->rpc_cert, host, &facts) || facts.covers;
+}
+
 static bool own_is_due(const struct cloud *cloud, bool knows_time)
 {
     const Rs__ClusterNode *record = access_record(cloud, cloud->plan->node_id);
     struct ca_facts facts;
 
     if (!ca_file_facts(cloud->plan->rpc_cert, NULL, &facts) || (record && record->left))
+        return false;
+    /* It would be issued for the address that the start is about to change. */
+    if (record && !cloud->operable &&
+        strcmp(record->address, cloud_node_address(cloud->plan, record->id)) != 0)
         return false;
     if (!facts.credential.node)
         return true;
@@ -222,8 +246,9 @@ int certificates_load(struct cloud *cloud, struct error *err)
                          "them with 'ringstack cluster set-roles'",
                          roles);
     /* After a leap, the other nodes are asked for the time first. */
-    if (cloud_wall_s(cloud) < facts.expires_s || cluster_clock_leap_days(cloud) ||
-        !certificates_can_issue(plan))
+    bool expired = cloud_wall_s(cloud) >= facts.expires_s && !cluster_clock_leap_days(cloud);
+    /* At a new address, its member of etcd may be needed for the majority that records the change. */
+    if ((!expired && certificates_fit_etcd(cloud)) || !certificates_can_issue(plan))
         return 0;
     return revive_own(cloud, &facts, err);
 }

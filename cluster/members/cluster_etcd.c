@@ -303,6 +303,8 @@ void cluster_etcd_follow(struct cloud *cloud)
     size_t                   n = 0;
     struct error             err;
 
+    if (plan->stored && cloud->tcp && !plan->etcd.members && !plan->control)   /* The node with the embedded store may move. */
+        gateway_keep(cloud);
     if (!plan->etcd_own)
         return;
     if (plan->control)
@@ -357,9 +359,24 @@ WAITS static int find_member(struct cloud *cloud, const char *address, struct co
     return rc;
 }
 
-/* Does the control store say that this node has the control role? */
-WAITS static int check_role(struct cloud *cloud, uint32_t node, struct error *err)
+/* The member that this node had at its recorded address. After a restore, that address may be another node's by now. */
+WAITS static int remove_former(struct cloud *cloud, const Rs__ClusterNode *record)
 {
+    struct control_etcd_member former;
+    char                       name[CONTROL_ETCD_NAME_MAX];
+    uint32_t                   voters;
+    int                        rc = find_member(cloud, record->address, &former, &voters);
+
+    snprintf(name, sizeof name, "node%u", record->id);
+    if (rc == -ENOENT || (rc == 0 && former.name[0] && strcmp(former.name, name) != 0))
+        return 0;
+    return rc ? rc : control_etcd_remove(cloud->control, former.id);
+}
+
+/* Before a member is added for this node: does the control store say that it has the control role? */
+WAITS static int clear_seat(struct cloud *cloud, const struct etcd_seat *seat, struct error *err)
+{
+    uint32_t             node = seat->node;
     struct control_entry entry;
     struct arena         arena;
     char                 key[MEMBER_KEY_MAX];
@@ -369,6 +386,8 @@ WAITS static int check_role(struct cloud *cloud, uint32_t node, struct error *er
     int                    rc = control_get(cloud->control, slice_str(key), &arena, &entry);
     const Rs__ClusterNode *record = rc == 0 ? record_unpack(&arena, &rs__cluster_node__descriptor, entry.value) : NULL;
     bool                   good = record && !record->left && (record->roles & NODE_CONTROL);
+    if (good && strcmp(record->address, seat->address) != 0)
+        rc = remove_former(cloud, record);
     arena_done(&arena);
     if (rc && rc != -ENOENT)
         return error_set(err, rc, "control store: %s", error_text(rc));
@@ -384,6 +403,9 @@ WAITS static int become_member(struct cloud *cloud, const struct etcd_seat *seat
     uint32_t                   voters;
     int                        rc;
 
+    if (!certificates_fit_etcd(cloud))
+        return error_set(err, -E_CONFLICT, "this node has a new address and no etcd data; run 'ringstack cluster set-node-address' with the old "
+                                           "address and start it once, or join again with --replace %u", seat->node);
     cluster_etcd_url(seat->address, ETCD_PEER_PORT, peer);
     for (;;) {
         rc = find_member(cloud, seat->address, &own, &voters);
@@ -391,7 +413,7 @@ WAITS static int become_member(struct cloud *cloud, const struct etcd_seat *seat
             return 0;
         if (rc == 0)
             rc = control_etcd_remove(cloud->control, own.id);
-        else if (rc == -ENOENT && (rc = check_role(cloud, seat->node, err)) == 0)
+        else if (rc == -ENOENT && (rc = clear_seat(cloud, seat, err)) == 0)
             rc = control_etcd_add(cloud->control, peer);
         if (rc && rc != -E_UNAVAILABLE && rc != -E_CONFLICT)   /* The second: another learner comes first. */
             return rc == -E_FORBIDDEN ? rc : error_set(err, rc, "etcd: %s", error_text(rc));
@@ -480,7 +502,7 @@ WAITS static int tend(void *arg)
 int cluster_etcd_start(struct cloud *cloud, struct error *err)
 {
     struct etcd_seat seat = seat_of(cloud);
-    char             path[ENV_PATH_MAX + 32], *initial = NULL;
+    char             path[ENV_PATH_MAX + 32], url[CONTROL_ETCD_URL_MAX], *initial = NULL;
     int              rc = 0;
 
     if (!cloud->plan->etcd_own || !cloud->plan->control)
@@ -493,9 +515,36 @@ int cluster_etcd_start(struct cloud *cloud, struct error *err)
     if (rc == 0)
         rc = etcd_seat_start(cloud->env, &seat, initial, false, &cloud->etcd->pid, err);
     free(initial);
+    cluster_etcd_url(seat.address, ETCD_CLIENT_PORT, url);
+    (void)control_etcd_know(cloud->control, url);   /* At a new address no list has it, and it may be the only member. */
     if (rc == 0)
         rc = cluster_defragment_start(cloud);
     return rc ? rc : cloud_every(cloud, "etcd.tend", tend, LOOK_MS, 0);
+}
+
+int cluster_etcd_move(struct cloud *cloud, bool *io_moved, struct error *err)
+{
+    struct control_etcd_member members[CONTROL_ETCD_MEMBERS_MAX];
+    struct etcd_seat           seat = seat_of(cloud);
+    char                       url[CONTROL_ETCD_URL_MAX], name[CONTROL_ETCD_NAME_MAX];
+    uint32_t                   count = 0;
+
+    if (!cloud->plan->etcd_own || !cloud->plan->control)
+        return 0;
+    snprintf(name, sizeof name, "node%u", seat.node);
+    cluster_etcd_url(seat.address, ETCD_PEER_PORT, url);
+    int rc = control_etcd_members(cloud->control, members, &count);
+    for (uint32_t i = 0; i < count && rc == 0; i++) {
+        if (strcmp(members[i].name, name) != 0 || strcmp(members[i].peer, url) == 0)
+            continue;
+        *io_moved = true;
+        rc = control_etcd_move(cloud->control, members[i].id, url);
+    }
+    if (rc)
+        return error_set(err, rc, "etcd: %s", error_text(rc));
+    cluster_etcd_url(seat.address, ETCD_CLIENT_PORT, url);
+    rc = *io_moved ? control_etcd_space(cloud->control, url, &(struct control_etcd_space) { 0 }) : 0;
+    return rc ? error_set(err, rc, "its etcd member does not answer; see %.100s/etcd/log", seat.data) : 0;
 }
 
 struct ending {

@@ -23,6 +23,9 @@ WAITS int  cluster_etcd_start(struct cloud *cloud, struct error *err);    /* Aft
 WAITS void cluster_etcd_stop(struct cloud *cloud);                        /* After the store was closed. */
 int        cluster_etcd_renew(struct cloud *cloud, struct error *err);    /* This node has a new certificate. */
 WAITS void cluster_etcd_follow(struct cloud *cloud);                      /* The nodes' records changed. */
+/* Tells the other members where this node's member is, if they have another address, and then sets '*io_moved'. With that set, it
+ * fails until the member serves. */
+WAITS int  cluster_etcd_move(struct cloud *cloud, bool *io_moved, struct error *err);
 /* A node joins with the control role, or is to go. -E_CONFLICT: it is not possible now; the text says why. */
 WAITS int  cluster_etcd_add(struct cloud *cloud, const char *address, struct error *err);
 WAITS int  cluster_etcd_remove(struct cloud *cloud, const char *address, struct error *err);

@@ -21,13 +21,18 @@ bool gateway_needed(const struct cloud_plan *plan)
     return plan->etcd_own && !plan->control;
 }
 
+/* The configuration has the address that a control node had when this one joined. */
 static void add_node(struct cloud *cloud, uint32_t id, const char *address)
 {
     struct cloud_plan *plan = cloud->growing;
+    uint32_t place = 0;
 
-    if (id && member_address_good(address) && !cloud_node_address(plan, id) &&
-        plan->node_count < CLOUD_NODES_MAX)
-        plan->nodes[plan->node_count++] = (struct cloud_node){.id = id, .address = address};
+    while (place < plan->node_count && plan->nodes[place].id != id)
+        place++;
+    if (!id || id == plan->node_id || !member_address_good(address) || place == CLOUD_NODES_MAX)
+        return;
+    plan->nodes[place] = (struct cloud_node){.id = id, .address = address};
+    plan->node_count += place == plan->node_count;
 }
 
 int gateway_recall(struct cloud *cloud, struct error *err)

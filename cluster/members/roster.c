@@ -60,6 +60,14 @@ static void forget_node(struct cloud *cloud, uint32_t place)
             cloud->detector->up[plan->devices[i].id] = false;
 }
 
+static int connect_node(struct cloud *cloud, const Rs__ClusterNode *record, struct error *err)
+{
+    if (record->id == cloud->plan->node_id || !cloud->tcp)
+        return 0;
+    int rc = rpc_tcp_set_peer(cloud->tcp, record->id, record->address);
+    return rc ? error_set(err, rc, "node %u at %s: %s", record->id, record->address, error_text(rc)) : 0;
+}
+
 static int place_node(struct cloud *cloud, const Rs__ClusterNode *record, struct error *err)
 {
     struct cloud_plan *plan = cloud->growing;
@@ -67,11 +75,9 @@ static int place_node(struct cloud *cloud, const Rs__ClusterNode *record, struct
 
     if (!node)
         return error_set(err, -E_LIMIT, "more than %d nodes", CLOUD_NODES_MAX);
-    if (record->id != plan->node_id && cloud->tcp) {
-        int rc = rpc_tcp_add_peer(cloud->tcp, record->id, record->address);
-        if (rc && rc != -EEXIST)
-            return error_set(err, rc, "node %u at %s: %s", record->id, record->address, error_text(rc));
-    }
+    int rc = connect_node(cloud, record, err);
+    if (rc)
+        return rc;
     uint32_t place = (uint32_t)(node - plan->nodes);
     bool reused = place < plan->node_count;
     if (reused)
@@ -92,6 +98,19 @@ static void follow_domains(struct cloud_plan *plan, const Rs__ClusterNode *recor
     }
 }
 
+/* This node's own address stays the one that it listens on: node_address.h. */
+static int follow_address(struct cloud *cloud, struct cloud_node *node, struct error *err)
+{
+    const Rs__ClusterNode *record = node->record;
+
+    if (record->left || node->id == cloud->plan->node_id || !cloud->tcp ||
+        strcmp(node->address, record->address) == 0)
+        return 0;
+    node->address = record->address;
+    log_info("cloud.member", "node=%u address=%s", record->id, record->address);
+    return connect_node(cloud, record, err);
+}
+
 int roster_take_node(struct cloud *cloud, struct slice value, bool *ret_joined, struct error *err)
 {
     struct cloud_plan *plan = cloud->growing;
@@ -105,13 +124,13 @@ int roster_take_node(struct cloud *cloud, struct slice value, bool *ret_joined, 
     for (struct cloud_node *node = plan->nodes; node < plan->nodes + plan->node_count; node++) {
         if (node->id != record->id)
             continue;
-        node->record = record; /* Its address stays what this process began with. */
+        node->record = record;
         follow_domains(plan, record);
         if (!record->left)
             node->departure = 0;
         else if (!node->departure)
             node->departure = ++cloud->members->departures;
-        return 0;
+        return follow_address(cloud, node, err);
     }
     *ret_joined = !record->left;
     return record->left ? 0 : place_node(cloud, record, err);

@@ -6,17 +6,15 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/typed.h"
 #include "base/config.h"
 #include "base/text.h"
 #include "cmd/client.h"
+#include "cmd/cluster/node_conf.h"
 #include "cmd/cluster_form.h"
 #include "cluster/file_system.h"
 #include "cluster/members/cluster_etcd.h"
 #include "admin/api/cluster_join.h"
 #include "cluster/ring_file.h"
-
-#define DEFAULT_CONFIG "/etc/ringstack/node.conf"
 
 struct change {
     const char *config, *data, *token;
@@ -109,21 +107,14 @@ static int prepare_control(struct change *c, const json_t *node, struct error *e
 
 /* --- The configuration. --- */
 
-static bool has_key(const char *line, const char *key)
+/* Only [self] has these two keys. */
+static void edit_line(void *ctx, const char *line, struct text *text)
 {
-    size_t length = strlen(key);
+    const struct change *c = ctx;
 
-    return strncmp(line, key, length) == 0 && line[length + strspn(line + length, " \t")] == '=';
-}
-
-/* Everything else stays as the operator wrote it. Only [self] has these two keys. */
-static void edit_line(const struct change *c, const char *line, struct text *text)
-{
-    const char *start = line + strspn(line, " \t");
-
-    if (c->stops_joins && has_key(start, "join-listen"))
+    if (c->stops_joins && node_conf_has_key(line, "join-listen"))
         return;
-    if (!has_key(start, "roles")) {
+    if (!node_conf_has_key(line, "roles")) {
         text_add(text, slice_str(line));
         return;
     }
@@ -134,29 +125,6 @@ static void edit_line(const struct change *c, const char *line, struct text *tex
         text_add(text, slice_str(c->join_listen));
     }
     text_lit(text, "\n");
-}
-
-static int rewrite_config(const struct change *c, struct error *err)
-{
-    struct text text = {.limit = CONFIG_FILE_MAX};
-    char line[CONFIG_LINE_MAX + 2];
-    FILE *file = fopen(c->config, "re");
-
-    if (!file)
-        return error_set(err, -errno, "%.150s: %s", c->config, strerror(errno));
-    char *all = NULL;
-    bool failed = typed_read(file, CONFIG_FILE_MAX, &all, NULL) != 0;
-    fclose(file);
-    for (const char *at = failed ? "" : all; *at; at += strlen(line)) {
-        snprintf(line, sizeof line, "%.*s", (int)strcspn(at, "\n") + 1, at);
-        edit_line(c, line, &text);
-    }
-    free(all);
-    failed |= text.failed;
-    int rc = failed ? error_set(err, -EIO, "cannot read %.150s", c->config)
-                    : ring_file_write(c->config, text_slice(&text), false, err);
-    text_done(&text);
-    return rc;
 }
 
 static int read_config(struct change *c, struct config *config, struct error *err)
@@ -202,7 +170,7 @@ static int change_roles(struct change *c, struct error *err)
         rc = ask_node(c, false, &answer, err);
     json_decref(answer);
     if (rc == 0)
-        rc = rewrite_config(c, err);
+        rc = node_conf_rewrite(c->config, edit_line, c, err);
     if (rc || !c->stops_joins)
         return rc;
     rc = remove_data(c, "tls/ca-key.pem", err);
@@ -211,9 +179,9 @@ static int change_roles(struct change *c, struct error *err)
 
 int cluster_run_set_roles(int argc, char **argv)
 {
-    struct change c = {.config = DEFAULT_CONFIG};
+    struct change c = {.config = NODE_CONF_DEFAULT};
     const struct cli_option options[] = {
-        {"config", CLI_STRING, "FILE", "node configuration to rewrite (default: " DEFAULT_CONFIG ")",
+        {"config", CLI_STRING, "FILE", "node configuration to rewrite (default: " NODE_CONF_DEFAULT ")",
          &c.config, 0, 0},
         {"data", CLI_STRING, "DIR", "data directory of this machine (default: as in the configuration)",
          &c.data, 0, 0},

@@ -124,7 +124,7 @@ WAITS static int start_control(struct cloud *cloud, struct error *err)
         return rc ? rc : cluster_etcd_start(cloud, err);
     }
     if (!cloud->plan->control)
-        return 0;
+        return cloud->plan->stored ? gateway_recall(cloud, err) : 0;
     if ((size_t)snprintf(path, sizeof path, "%s/control", cloud->plan->data) >= sizeof path)
         return error_set(err, -ENAMETOOLONG, "the name of the data directory is too long");
     return control_open_embedded(cloud->env, path, NULL, &cloud->control, err);
@@ -213,7 +213,7 @@ WAITS static int start_identity(struct cloud *cloud, struct error *err)
         rc = cloud_credentials_s3(cloud, err);
     if (rc == 0 && cloud_public_url(plan, RANK_IDENTITY))
         cloud_credentials_readdress(cloud);
-    else if (rc == 0 && plan->credentials && !plan->stored)
+    else if (rc == 0 && (plan->credentials || plan->stored))
         cloud_credentials_follow_own_host(cloud);
     if (rc == 0)
         rc = cloud_https_follow(cloud);

@@ -12,6 +12,7 @@
 #include "cluster/cloud_private.h"
 #include "cluster/member_text.h"
 
+#define RENUMBERED_HINT " hint=\"if the machine has a new one, run: ringstack cluster set-node-address\""
 enum { LOOK_MS = 200, SAY_MS = 5000, ERROR_MS = 60000 /* By then it may be mistyped. */ };
 
 /* Anything else that is wrong with it is for its listener to report. */
@@ -34,7 +35,8 @@ static void await_host(const char *key, const char *host)
     for (int64_t ms = 0; host && is_unassigned(host); ms += LOOK_MS) {
         if (ms % SAY_MS == 0)
             log_write(ms < ERROR_MS ? LOG_INFO : LOG_ERROR, "cloud.waiting",
-                      "for=address key=%s address=%s why=\"no interface has it\"", key, host);
+                      "for=address key=%s address=%s why=\"no interface has it\"%s", key, host,
+                      strcmp(key, "address") == 0 ? RENUMBERED_HINT : "");
         poll(NULL, 0, LOOK_MS);
     }
 }

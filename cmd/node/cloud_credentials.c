@@ -613,7 +613,9 @@ void cloud_credentials_follow_own_host(struct cloud *cloud)
     struct arena *a = &cloud->arena;
     const char   *host = cloud_own_host(cloud);
 
-    if (host == cloud->plan->listen)
+    if (host == cloud->plan->listen && !cloud->plan->stored)
+        return;
+    if (strchr(host, ':') && (host = arena_printf(a, "[%s]", host)) == NULL)
         return;
     const char *last = read_value(cloud, "own-address", "address="), *note = arena_printf(a, "address=%s\n", host);
     if (!last)   /* Release 0.4 wrote the listen address. */
