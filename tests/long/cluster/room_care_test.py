@@ -24,16 +24,16 @@ def test_classes(rack):
     check(a.client().call('PUT', '/c')[0] == 201)
     store(a, 'blob', 3 * MIB)
     a.command('cluster', 'bind', 'replicated-3', 'hdd')
-    a.command('cluster', 'bind', 'replicated-2', 'ssd')
+    a.command('cluster', 'bind', 'ec-2-1', 'ssd')
     a.command('cluster', 'set-zone', 2, 3, 4)
     add_witness(rack, 5)
-    check('replicated-2 would leave its drive class ssd' in a.command('cluster', 'two-rooms', status=1).stdout)
-    said = a.command('cluster', 'two-rooms', '--keep', 'replicated-2', '--yes', timeout=300).stdout
+    check('ec-2-1 would leave its drive class ssd' in a.command('cluster', 'two-rooms', status=1).stdout)
+    said = a.command('cluster', 'two-rooms', '--keep', 'ec-2-1', '--yes', timeout=300).stdout
     check('replicated-4 uses the drive class hdd' in said, said)
     await_tolerance(a, IN_PART)
     check(class_of(a, 'replicated-4') == 'hdd')
-    check([f['subject'] for f in findings(commands_of(a)) if f['name'] == 'zone_needed'] == ['policy replicated-2'])
-    a.command('cluster', 'bind', 'replicated-2', 'any')
+    check([f['subject'] for f in findings(commands_of(a)) if f['name'] == 'zone_needed'] == ['policy ec-2-1'])
+    a.command('cluster', 'bind', 'ec-2-1', 'any')
     a.command('cluster', 'two-rooms', '--yes', timeout=300)
     await_tolerance(a)
     check_stored(a)
@@ -96,7 +96,7 @@ def test_replacement(rack):
 def main():
     report = Report()
     enclose()
-    with Rack(machines=4, policies='replicated-3 replicated-2', classes=('ssd', 'hdd'), logs='room-care',
+    with Rack(machines=4, policies='replicated-3 ec-2-1', classes=('ssd', 'hdd'), logs='room-care',
               report=report) as rack:
         until('the version is stored', lambda: all(m.status()['version'] == '0.6' for m in rack.machines))
         with report.test('the conversion keeps drive classes, and health names a policy that was kept', essential=True):
