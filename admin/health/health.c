@@ -7,6 +7,7 @@
 
 #include "base/progress.h"
 #include "cluster/members/cluster_etcd.h"
+#include "cluster/ring_report.h"
 #include "cluster/rooms.h"
 #include "cluster/cluster_survey.h"
 #include "cluster/drives/class_calls.h"
@@ -164,6 +165,8 @@ WAITS static int gather_stored(void *arg)
     struct error err;
 
     ask_members(cloud, facts);
+    if (rooms_exist(&cloud->rooms->known)) /* Their space is compared. */
+        cloud_ask_own_drives(cloud);
     facts->control_backups = control_backups_status(cloud);
     facts->restore = restore_status(cloud);
     facts->bin_evictions = recycle_bin_count_evictions(cloud->services->recycle_bin);

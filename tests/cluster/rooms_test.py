@@ -42,7 +42,8 @@ def test_witness(rack):
     a, _, witness = rack.machines
     check(a.status()['devices'][-1]['blob_bytes'] == 0)
     check(os.path.exists(a.data + '/tls/ca-key.pem') and not os.path.exists(witness.data + '/tls/ca-key.pem'))
-    check('witness' in witness.command('cluster', 'set-roles', 'storage', 'proxy', status=1).stderr)
+    check('witness' in witness.command('cluster', 'set-roles', 'storage', 'proxy', '--config', witness.dir + '/conf',
+                                       status=1).stderr)
     other = new_machine(4)
     check('node 3 is the witness' in join(rack, other, '--witness', status=1).stderr)
     check('give --zone 1 or --zone 2' in join(rack, other, '--drive', other.drives[0], status=1).stderr)
