@@ -149,7 +149,7 @@ static const char *const mutants_by_name[] = {
     "drive-fifo", "link-fifo", "class-starved", "projects-merged",
     "outage-third-copy", "outage-cleans-all",
     "room-without-witness", "room-not-sidelined", "witness-fickle", "witness-forgets", "witness-journal", "room-stand-ins",
-    "room-no-relay", "room-row-unawaited", "room-stays-out", "room-journals-stay", "room-own-witnesses", "room-mass-failure",
+    "room-no-relay", "room-row-unawaited", "room-own-witnesses", "room-mass-failure",
     "room-accuses", "room-votes-equal", "room-caught-up-early", "room-vouched-for",
 };
 

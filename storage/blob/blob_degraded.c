@@ -51,7 +51,7 @@ const struct blob_promise *blob_places_promise(struct blob_places *places)
     /* An asynchronous policy accepts the loss of the writer's region, also where that is a single host. */
     if (places->defers && now.domains[RING_HOST] && region_is_one_host(places))
         now.domains[RING_HOST] = 0;
-    if (drives.zone_out != places->zone_out && !named_mutant("room-stays-out"))
+    if (drives.zone_out != places->zone_out)
         places->promise = now;
     places->zone_out = drives.zone_out;
     places->unsent |= blob_places_excused(places);

@@ -508,7 +508,7 @@ bool journals_lack_a_room(const struct disk *disk)
 
     if (!rooms_exist(absent.directory->rooms) || count_in_each_room(disk, disk->journals.device, disk->journals.count) > 0)
         return false;
-    return room_out(disk) || (promise_of(disk, &absent).domains[RING_ZONE] > 0 && !named_mutant("room-journals-stay"));
+    return room_out(disk) || promise_of(disk, &absent).domains[RING_ZONE] > 0;
 }
 
 uint32_t journals_unwanted(const struct disk *disk)

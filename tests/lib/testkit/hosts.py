@@ -20,7 +20,7 @@ from testkit.undo import on_failure
 ROOM = '/run/ringstack-cluster'      # Of this mount namespace only.
 FAULTS = os.path.join(TOP, os.environ.get('B', 'build'), 'tests/cluster/faults.so')
 BASE = 15000
-ZONES = {1: 3, 2: 1, 3: 2, 4: 1, 5: 2, 6: 3, 11: 1, 12: 1, 13: 1, 14: 2, 15: 2, 16: 3, 17: 3, 18: 2}    # Node -> zone.
+ZONES = {1: 3, 2: 1, 3: 2, 4: 1, 5: 2, 6: 3, 7: 2, 8: 2, 11: 1, 12: 1, 13: 1, 14: 2, 15: 2, 16: 3, 17: 3, 18: 2}  # Node -> zone.
 CONTROL, PROXIES, STORAGE = (1,), (2, 3), (11, 12, 13, 14, 15, 16, 17)
 MEMBERS = (4, 5, 6)                  # Of etcd, for a cluster whose control store is there.
 DRIVE_MIB = 400
