@@ -6,11 +6,13 @@
 
 #include "base/counter.h"
 #include "base/log_event.h"
+#include "base/mutant.h"
 #include "cluster/drive_classes.h"
 #include "cluster/drives/drives.h"
 #include "cluster/members/cluster_members.h"
 #include "cluster/drives/ring_direct.h"
 #include "cluster/ring_report.h"
+#include "cluster/rooms.h"
 #include "control/steward.h"
 #include "ring/outage.h"
 #include "storage/device/mutant.h"
@@ -78,13 +80,21 @@ static enum drive_state state_of(const struct watcher *w, uint32_t place, int64_
     return after && (seconds >= after || mutant(MUTANT_REBUILD_EARLY)) ? DRIVE_OVERDUE : DRIVE_DOWN;
 }
 
+/* The drives of a room fall silent one by one, and the first alone would pass every limit of a rebuild. */
+static bool is_excused(const struct watcher *w, const struct cloud_device *drive, int64_t now)
+{
+    uint32_t out = rooms_out(&w->cloud->rooms->known, now);
+
+    return rebuild_in_maintenance(&w->settings, drive->node) || (out && drive->zone == out && !named_mutant("room-rebuilt"));
+}
+
 static void update_states(struct watcher *w)
 {
     int64_t now = env_now(w->cloud->env);
 
     for (uint32_t i = 0; i < w->cloud->plan->device_count && w->drive[i].since; i++) {
-        if (!w->drive[i].up && rebuild_in_maintenance(&w->settings, w->cloud->plan->devices[i].node))
-            w->drive[i].since = now; /* The delay starts when the maintenance ends. */
+        if (!w->drive[i].up && is_excused(w, &w->cloud->plan->devices[i], now))
+            w->drive[i].since = now; /* The delay starts when the maintenance or the room's outage ends. */
         enum drive_state state = state_of(w, i, now);
         if (state != w->drive[i].state)
             w->reviewed = 0;

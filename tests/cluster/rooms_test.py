@@ -6,7 +6,7 @@ import os
 from testkit.advice import findings, following, names
 from testkit.cloud import until
 from testkit.hosts import Report, check, enclose, missing
-from testkit.rack import Rack
+from testkit.rack import Rack, mount_drive
 from testkit.rooms import MIB, add_witness, await_tolerance, check_stored, commands_of, join, new_machine, store
 
 SMALL_DRIVE_MIB = 160
@@ -64,10 +64,13 @@ def test_space(a, b):
     client, filler = a.client(), bytes(SMALL_DRIVE_MIB * MIB)
     store(a, 'first', MIB)
     check(client.call('PUT', '/c/filler', filler)[0] == 201)
-    with following(commands_of(a), zone_capacity='delete data') as advice:
+    with following(commands_of(a), zone_capacity='add drives to that room') as advice:
         check(advice.found['zone_capacity']['subject'] == 'zone 1/2', advice.found)
         check(client.call('DELETE', '/c/filler')[0] == 204)
         b.start()
+        b.drives.append(b.drive(len(b.drives)))
+        mount_drive(b.drives[-1], 400, False)
+        b.command('cluster', 'add-drive', b.drives[-1])
 
 
 def main():
