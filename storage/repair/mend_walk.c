@@ -145,6 +145,13 @@ WAITS static bool stays_lost(struct mend *mend, struct mend_device *d, const str
            mend_health_of(&again, d->device->id) == MEND_LOST;
 }
 
+static bool is_of_removed_policy(const struct mend *mend, const struct mend_look *look)
+{
+    const struct policy *policy = mend->o.directory.policy(mend->o.directory.ctx, look->policy);
+
+    return policy && policy->removed;
+}
+
 /* What this drive counts the blob as. A write or a deletion in progress is no damage. */
 WAITS static enum mend_health count(struct mend *mend, struct mend_device *d, const struct mend_look *look,
                                     enum mend_health health)
@@ -154,6 +161,9 @@ WAITS static enum mend_health count(struct mend *mend, struct mend_device *d, co
         look->answered == mend_all(look) && written_ms <= now_ms && now_ms - written_ms < mend_soon_ms(mend);
 
     if (health == MEND_HEALTHY || !mend_counts_it(look, d->device->id))
+        return MEND_HEALTHY;
+    /* It is garbage, which cannot be proved while a drive is away. What seems lost is still asked about. */
+    if (health != MEND_LOST && is_of_removed_policy(mend, look))
         return MEND_HEALTHY;
     if (in_flight) {
         d->walk.unsettled = true;

@@ -67,6 +67,20 @@ static void findings__end_when_a_drive_returns(void *arg)
     teardown(w);
 }
 
+static void count__leaves_out_what_is_left_of_a_removed_policy(struct world *w)
+{
+    outage_write(w, BLOBS);
+    set_two(w, true);
+    for (int removed = 0; removed < 2; removed++) {
+        w->policy.removed = removed;
+        struct mend *mend = outage_mend(w, (struct mend_options){.manual = true});
+
+        mend_run(mend);
+        assert_int_equal(outage_status(mend).blobs_endangered, removed ? 0 : BLOBS);
+        mend_free(mend);
+    }
+}
+
 static int answer_with(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner,
                        bool *ret_named)
 {
@@ -347,6 +361,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WORLD_CASE(findings__end_when_a_drive_returns, "ec-4-2", DRIVES),
         WORLD_CASE(findings__count_what_a_leaving_drive_holds_for_others, "ec-4-2", DRIVES),
+        READY_CASE(count__leaves_out_what_is_left_of_a_removed_policy, "ec-4-2", DRIVES),
         READY_CASE(survey__counts_lost_blobs_that_a_row_names, "ec-4-2", DRIVES),
         READY_CASE(survey__waits_for_the_row_of_an_unreadable_blob, "ec-4-2", DRIVES),
         READY_CASE(survey__waits_for_a_silent_drive, "ec-4-2", DRIVES),
