@@ -41,6 +41,7 @@ static const struct {
     [KEY_CHECK_VOLUME] = {.view = host_sees_volume},
     [KEY_CHECK_PORT] = {.owns = host_reports_port},
     [KEY_CHECK_BALANCER] = {.owns = host_carries_balancer},
+    [KEY_CHECK_SHARE] = {.owns = host_serves_share},
 };
 
 /* --- Nodes and drives. --- */

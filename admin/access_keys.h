@@ -37,6 +37,7 @@ WAITS bool host_owns_provider(const struct key_change *change);
 WAITS bool host_owns_consumer(const struct key_change *change);
 WAITS bool host_reports_port(const struct key_change *change);
 WAITS bool host_carries_balancer(const struct key_change *change);
+WAITS bool host_serves_share(const struct key_change *change);
 
 /* For the control store that this node serves. -ENOMEM. */
 int access_guard_store(struct cloud *cloud, struct control *control);

@@ -9,6 +9,7 @@
 #include "compute/network/neutron.h"
 #include "compute/placement/placement.h"
 #include "compute/server/nova.h"
+#include "compute/share/manila.h"
 #include "proxy/block/api/cinder.h"
 #include "proxy/rest/authorize.h"
 #include "proxy/secret/barbican.h"
@@ -17,7 +18,7 @@ const struct rest_api *cloud_api_at(uint32_t i)
 {
     const struct rest_api *const apis[] = {&cinder_api,         &glance_api,     neutron_api(), &nova_api,
                                            &placement_api,      &octavia_api,    &barbican_api, &recovery_api,
-                                           &machine_import_api, &recycle_bin_api};
+                                           &machine_import_api, &recycle_bin_api, &manila_api};
 
     return i < REST_COUNT(apis) ? apis[i] : NULL;
 }

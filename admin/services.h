@@ -8,6 +8,7 @@
 #include "compute/image/glance.h"
 #include "compute/network/neutron.h"
 #include "compute/server/nova.h"
+#include "compute/share/manila.h"
 #include "identity/identity.h"
 #include "proxy/block/api/cinder.h"
 #include "proxy/block/nbd/nbd.h"
@@ -37,6 +38,7 @@ struct services {
     struct recovery *recovery;
     struct recycle_bin *recycle_bin;
     struct placement *placement;
+    struct manila *manila;
     struct octavia *octavia;
     struct barbican *barbican;
 

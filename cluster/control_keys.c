@@ -102,6 +102,7 @@ const struct control_key control_keys[] = {
     {"neutron/port/", 0, HOSTS_READ, OWNED(NODE_COMPUTE, PORT)},
     {"neutron/vpn-report/", KEY_OF_MACHINES, HOSTS_READ, OWNED(NODE_COMPUTE, HOST_IN_KEY)},
     {"neutron/lb-report/", KEY_OF_MACHINES, HOSTS_READ, OWNED(NODE_COMPUTE, BALANCER)},
+    {"neutron/share-report/", KEY_OF_MACHINES, HOSTS_READ, OWNED(NODE_COMPUTE, SHARE)},
     {0},
 };
 /* clang-format on */

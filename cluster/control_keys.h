@@ -44,6 +44,7 @@ enum key_check {
     KEY_CHECK_VOLUME,
     KEY_CHECK_PORT,
     KEY_CHECK_BALANCER,
+    KEY_CHECK_SHARE,
     KEY_CHECKS
 };
 

@@ -6,6 +6,7 @@
 #include "cmd/commands.h"
 #include "compute/backup/files/file_reader_process.h"
 #include "cmd/node/cloud_relay.h"
+#include "compute/share/host/share_host.h"
 #include "cluster/release.h"
 #include "cmd/client.h"
 #include "compute/server/hypervisor/virt_helper.h"
@@ -85,6 +86,8 @@ int main(int argc, char **argv)
     virt_helper_run(argc, argv);
     if (!strcmp(argv[1], RELAY_COMMAND))
         return cloud_relay_main(argc - 1, argv + 1);
+    if (!strcmp(argv[1], SHARE_SERVER_COMMAND))
+        return share_server_main(argc - 1, argv + 1);
     if (!strcmp(argv[1], FILE_READER_COMMAND))
         return file_reader_main(argc - 1, argv + 1);
     if (strcmp(argv[1], "sim") != 0)

@@ -26,6 +26,8 @@ static const struct service {
     { "glance", "image", "Images", RANK_IMAGE, "", false },
     { "cinderv3", "volumev3", "Block storage", RANK_VOLUME, "/v3/", true },
     { "cinder", "block-storage", "Block storage", RANK_VOLUME, "/v3/", true },
+    { "manilav2", "sharev2", "Shared file systems", RANK_VOLUME, "/share/v2", false },
+    { "manila", "shared-file-system", "Shared file systems", RANK_VOLUME, "/share/v2", false },
     { "neutron", "network", "Networks", RANK_NETWORK, "", false },
     { "nova", "compute", "Servers", RANK_COMPUTE, "/v2.1", false },
     { "placement", "placement", "Resources of hosts", RANK_PLACEMENT, "", false },

@@ -22,7 +22,7 @@ ORDER = '''
     proxy/block/disk proxy/block/nbd proxy/backup/volume proxy/block/api proxy/backup/bucket
     compute/image compute/network compute/network/balancer compute/network/agent compute/placement
     compute/server/hypervisor compute/server compute/server/guest_data compute/server/console compute/server/life
-    compute/server/api compute/backup compute/recycle compute/import
+    compute/server/api compute/share/host compute/share compute/backup compute/recycle compute/import
     admin admin/acme
     admin/backup/control admin/backup/protect admin/backup/recover
     admin/policies admin/projects admin/health admin/alerts

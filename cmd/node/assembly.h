@@ -22,6 +22,7 @@ struct process {
     const char *metadata_secret;
 
     struct network_agent *network_agent; /* NULL: this host makes no networks. */
+    struct share_host *shares;           /* Likewise. */
     char own_host[TOKEN_ADDRESS_MAX];    /* For cloud_own_host(). */
     char tunnel_ip[IP_TEXT_MAX];         /* "": this is the only host. */
     struct error no_compute;             /* Why servers cannot run here. */
@@ -112,6 +113,9 @@ bool cloud_compute_leaves(
     struct cloud *cloud); /* Is the machine stopping, with servers that could run elsewhere? */
 WAITS void cloud_compute_leave(struct cloud *cloud);    /* Until they have moved, or cannot. */
 void cloud_compute_announce(const struct cloud *cloud); /* How servers run here, or why they cannot. */
+
+/* cloud_shares.c: by cloud_compute_start(). 'directory' NULL: no memory. */
+int cloud_shares_start(struct cloud *cloud, const char *directory, struct error *err);
 
 /* cloud_hung.c: from now on the process exits if its stop waits for a drive that hangs. */
 void cloud_guard_stop(struct cloud *cloud);

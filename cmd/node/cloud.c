@@ -591,13 +591,14 @@ WAITS static void stop(struct cloud *cloud)
     close_server(&cloud->process->http[RANK_METADATA], deadline);
     cloud->services->recycle_bin = recycle_bin_stop(cloud->services->recycle_bin);
     cloud->services->recovery = recovery_stop(cloud->services->recovery);
+    close_server(&cloud->process->http[RANK_VOLUME], deadline);
+    cloud->services->manila = manila_stop(cloud->services->manila);
     cloud->services->nova = nova_stop(cloud->services->nova);
     close_server(&cloud->process->http[RANK_PLACEMENT], deadline);
     cloud->services->placement = placement_stop(cloud->services->placement);
     if (cloud->services->cinder)
         cinder_set_nbd(cloud->services->cinder, NULL);
     cloud->services->nbd = nbd_stop(cloud->services->nbd, deadline);
-    close_server(&cloud->process->http[RANK_VOLUME], deadline);
     cloud->services->cinder = cinder_stop(cloud->services->cinder);
     close_server(&cloud->process->http[RANK_BALANCER], deadline);
     cloud->services->octavia = octavia_stop(cloud->services->octavia);

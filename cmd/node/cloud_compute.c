@@ -16,6 +16,7 @@
 #include "compute/server/freeze.h"
 #include "cluster/drives/drives.h"
 #include "compute/server/host_shutdown.h"
+#include "compute/share/host/share_host.h"
 
 #define MACHINE_STOPS "/run/ringstack/machine-stops"   /* Made by tools/deb/stopping. */
 enum { LEAVE_S = 900 };   /* Then the remaining guests are shut down. systemd forces a reboot after 30 minutes. */
@@ -131,6 +132,8 @@ WAITS static int start(struct cloud *cloud, struct error *err)
     host.network = cloud->process->network_agent;
     cloud_lease_lend(cloud);
     rc = start_host(cloud, &host, err);
+    if (rc == 0)
+        rc = cloud_shares_start(cloud, path_of(cloud, "shares"), err);
     return rc ? rc : freezer_start(cloud->services->nova, err);
 }
 
@@ -149,15 +152,20 @@ int cloud_compute_start(struct cloud *cloud, struct error *err)
     return 0;
 }
 
+static bool has_more_to_move(struct cloud *cloud)
+{
+    return nova_host_leave(cloud->services->nova, share_host_count(cloud->process->shares));
+}
+
 bool cloud_compute_leaves(struct cloud *cloud)
 {
-    return cloud->process->network_agent && cloud->plan->keep_guests && access(MACHINE_STOPS, F_OK) == 0 && nova_host_leave(cloud->services->nova);
+    return cloud->process->network_agent && cloud->plan->keep_guests && access(MACHINE_STOPS, F_OK) == 0 && has_more_to_move(cloud);
 }
 
 void cloud_compute_leave(struct cloud *cloud)
 {
     log_event(LOG_EVENT(LOG_INFO, "compute.leaves", .why = "the machine stops, so running servers migrate to the hosts that have room"));
-    for (int s = 0; s < LEAVE_S && !cloud->stopping && nova_host_leave(cloud->services->nova); s++) {
+    for (int s = 0; s < LEAVE_S && !cloud->stopping && has_more_to_move(cloud); s++) {
         cloud_stop_takes_longer();
         if (task_sleep(NS_PER_S) != 0)
             return;
@@ -177,6 +185,7 @@ void cloud_compute_stop(struct cloud *cloud)
     }
     if (cloud->services->nova)
         nova_host_stop(cloud->services->nova);   /* Guests end before their taps, and before NBD and disks do. */
+    cloud->process->shares = share_host_stop(cloud->process->shares, cloud->plan->keep_guests);   /* Guests may write to them until they end. */
     network_agent_leave(cloud->process->network_agent);
     cloud->process->network_agent = network_agent_stop(cloud->process->network_agent);
     cloud->process->compute_stopping = false;

@@ -13,6 +13,7 @@
 #include "cmd/node/assembly.h"
 #include "cmd/node/cloud_relay.h"
 #include "control/barrier.h"
+#include "proxy/block/api/shares.h"
 
 enum { LOOK_MS = 50, HOST_TEXT_MAX = 256, RECHECK_MS = 1000, CATCH_UP_MS = 10000 };
 
@@ -83,6 +84,17 @@ static const char *name_of_host(struct cloud *cloud, const Rs__ClusterNode *node
     return node ? node->compute_name : cloud_host_name(cloud);
 }
 
+/* Only a share's own host gets its disk. */
+WAITS static int find_for_share(struct cloud *cloud, const struct nbd_client *client, const char *share, struct nbd_export *ret, struct error *err)
+{
+    uint32_t node = client->way == NBD_BY_HOST ? cloud_node_of(client->node) : cloud->plan->node_id;
+
+    if (!cloud->services->manila)
+        return cloud->stopping ? -ECANCELED : -EAGAIN;
+    int rc = manila_check_host(cloud->services->manila, share, node, err);
+    return rc ? rc : cinder_find_share(cloud->services->cinder, share, ret, err);
+}
+
 WAITS static int find_for_guest(struct cloud *cloud, const struct nbd_client *client, struct slice id, struct nbd_export *ret, struct error *err)
 {
     const Rs__ClusterNode *host = client->way == NBD_BY_HOST ? access_caller(cloud, client->node) : NULL;
@@ -98,6 +110,8 @@ WAITS static int find_for_guest(struct cloud *cloud, const struct nbd_client *cl
         uuid_text(client->server, server);
     else
         rc = cloud_nbd_guest(cloud, client->conn, server, err);
+    if (rc == 0 && slice_equal(id, slice_str(server)))   /* No server has the ID of a disk. */
+        return find_for_share(cloud, client, server, ret, err);
     if (rc == 0)
         rc = nova_guest_disk(cloud->services->nova, name_of_host(cloud, host, server, name), server, id, &late, err);
     if (rc == 0)

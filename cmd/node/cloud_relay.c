@@ -173,7 +173,10 @@ bool cloud_relay_divert(void *cloud, const struct nbd_client *client)
         return false;
     memcpy(hello.magic, NBD_HELLO_MAGIC, sizeof hello.magic);
     conn_peer(client->conn, hello.peer, sizeof hello.peer);
-    if (client->way == NBD_BY_SOCKET && cloud_nbd_guest(cloud, client->conn, server, NULL) == 0) {
+    if (client->guest) {
+        hello.flags = NBD_HELLO_GUEST;
+        memcpy(hello.server, client->server, sizeof hello.server);
+    } else if (client->way == NBD_BY_SOCKET && cloud_nbd_guest(cloud, client->conn, server, NULL) == 0) {
         hello.flags = NBD_HELLO_GUEST;
         uuid_parse(slice_str(server), hello.server);
     } else if (client->way == NBD_BY_SOCKET && !(relay.cloud->plan->proxy && conn_is_own(client->conn))) {
@@ -192,6 +195,14 @@ bool cloud_relay_divert(void *cloud, const struct nbd_client *client)
         log_warn("nbd.no_relay", "peer=%s error=%s why=\"this connection will not survive a restart\"",
                  hello.peer, error_name(rc));
     return rc == 0;
+}
+
+void cloud_relay_serve(struct cloud *cloud, struct conn *conn, const struct nbd_client *client)
+{
+    if (relay.adopt && !cloud_relay_divert(cloud, client))
+        relay.adopt(cloud, conn, client);
+    else
+        conn_free(conn);
 }
 
 WAITS static void welcome(void *conn)
@@ -274,10 +285,10 @@ int cloud_relay_start(struct cloud *cloud, relay_adopt adopt, struct error *err)
 {
     int size = snprintf(relay.address, sizeof relay.address, "unix:%s/nbd.back", cloud->plan->data);
 
-    if ((size_t)size >= sizeof relay.address) /* So is the path of nbd.sock, which was reported. */
-        return 0;
     relay.cloud = cloud;
     relay.adopt = adopt;
+    if ((size_t)size >= sizeof relay.address) /* So is the path of nbd.sock, which was reported. */
+        return 0;
     relay.channel = -1;
     credit_init(&relay.lock, 1, NBD_CONNECTIONS_MAX);
     int rc = listener_new(cloud->env, relay.address, &relay.listener, err);

@@ -12,6 +12,8 @@ struct cloud;
 typedef void (*relay_adopt)(struct cloud *cloud, struct conn *conn, const struct nbd_client *client);
 int cloud_relay_start(struct cloud *cloud, relay_adopt adopt, struct error *err);
 WAITS bool cloud_relay_divert(void *cloud, const struct nbd_client *client); /* As in struct nbd_options. */
+/* Serves a guest's connection that this process has made, through the relay where there is one. Owns it. */
+WAITS void cloud_relay_serve(struct cloud *cloud, struct conn *conn, const struct nbd_client *client);
 void cloud_relay_ready(void);      /* Guests come back from their detour. */
 WAITS void cloud_relay_stop(void); /* The relay ends after its last client. */
 

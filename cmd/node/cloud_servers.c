@@ -46,6 +46,8 @@ int cloud_servers_start(struct cloud *cloud, struct error *err)
     if (rc == 0)
         rc = nova_start(&options, &cloud->services->nova, err);
     if (rc == 0)
+        rc = manila_start(cloud->services->nova, &cloud->services->manila, err);
+    if (rc == 0)
         rc = recovery_start(cloud->services->nova, cloud->services->targets, &cloud->services->recovery, err);
     if (rc == 0)
         rc = backups_api_init(cloud, err);

@@ -18,6 +18,19 @@ static bool all_upgraded(void *cloud)
     return cluster_at_least(cloud, RELEASE_0_6);
 }
 
+/* The share service has the same port, and starts later. */
+WAITS static void handle(void *ctx, struct http_request *rq)
+{
+    const struct cloud *cloud = ctx;
+
+    if (!rest_claims(&manila_api, rq))
+        cinder_handle(cloud->services->cinder, rq);
+    else if (cloud->services->manila)
+        manila_handle(cloud->services->manila, rq);
+    else
+        http_reply_begin(rq, 503);
+}
+
 int cloud_volumes_start(struct cloud *cloud, struct error *err)
 {
     struct cinder_options options = {
@@ -32,5 +45,5 @@ int cloud_volumes_start(struct cloud *cloud, struct error *err)
     if (rc == 0)
         rc = cinder_backups_connect(cloud->services->cinder, cloud->services->kms, cloud->services->targets, err);
 
-    return rc ? rc : cloud_listen(cloud, RANK_VOLUME, cinder_handle, cloud->services->cinder, err);
+    return rc ? rc : cloud_listen(cloud, RANK_VOLUME, handle, cloud, err);
 }

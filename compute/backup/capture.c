@@ -4,6 +4,7 @@
  * request ID says which point holds it. */
 #include "compute/backup/private.h"
 #include "compute/server/machine.h"
+#include "proxy/block/api/shares.h"
 #include "proxy/block/disk/reclaim.h"
 
 #define HOLD_TASK "image_backup"
@@ -275,6 +276,20 @@ WAITS static int snapshot_server(struct attempt *a, Rs__RecoveryPoint *point, co
     return read_firmware(a, s->id, &instant->firmware);
 }
 
+WAITS static int snapshot_volume(struct attempt *a, Rs__RecoveryPoint *point, const struct instant *instant)
+{
+    struct cinder_volume volume;
+    bool frozen = false;
+
+    if (cinder_volume_get(a->services->cinder, point->source_id, a->arena, &volume) != 0 || !volume.is_share)
+        return snapshot_disks(a, point, instant, attempt_deadline(a));
+    point->taken_at = recovery_now_us(a->recovery);
+    int rc = cinder_share_snapshot(a->services->cinder, point->source_id, instant->snapshots, &frozen, a->err);
+    if (frozen)
+        point->consistency = "frozen";
+    return rc;
+}
+
 /* No guest uses it. 's' is the held server, if the point is of one. */
 static bool is_unused(struct attempt *a, const Rs__RecoveryPart *part, const Rs__NovaServer *s)
 {
@@ -283,7 +298,7 @@ static bool is_unused(struct attempt *a, const Rs__RecoveryPart *part, const Rs_
     if (!part->own && cinder_volume_get(a->services->cinder, part->disk_id, a->arena, &volume) != 0)
         return false;
     if (s == NULL)
-        return !part->own && text_is(volume.status, "available");
+        return !part->own && !volume.is_share && text_is(volume.status, "available");
     return rest_is_word("stopped shelved shelved_offloaded", slice_str(s->vm_state)) &&
            (part->own || !volume.multiattach);
 }
@@ -326,7 +341,7 @@ int capture_take(struct attempt *a, Rs__RecoveryPoint *point)
         rc = reclaim_disks(a, point, s, instant);
     if (rc)
         return rc;
-    rc = s ? snapshot_server(a, point, s, instant) : snapshot_disks(a, point, instant, attempt_deadline(a));
+    rc = s ? snapshot_server(a, point, s, instant) : snapshot_volume(a, point, instant);
     if (rc == 0 && s && !is_held(a, server_of(a, point)))
         rc = error_set(a->err, -EAGAIN, "The server was evacuated or deleted meanwhile.");
     if (rc == 0 && s == NULL && is_being_restored(a, point->parts[0]))

@@ -10,6 +10,8 @@ enum {
 };
 
 #define HOST_REHEARSAL_FEATURE "rehearsal"   /* It carries every physical network in a tunnel. */
+#define HOST_SHARE_FEATURE "nfs"
+#define GANESHA_VFS "/usr/lib/x86_64-linux-gnu/ganesha/libfsalvfs.so"   /* Its package depends on the server's. */
 #define HOST_L3 "L3 agent"
 #define HOST_DHCP "DHCP agent"
 #define HOST_L2 "Linux bridge agent"

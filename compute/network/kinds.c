@@ -2,6 +2,7 @@
 #include "compute/network/firewall/firewall.h"
 #include "proto/group_policy.pb-c.h"
 #include "proto/balancer.pb-c.h"
+#include "proto/share.pb-c.h"
 #include "proto/vpn.pb-c.h"
 
 const struct mirror_kind neutron_kinds[NEUTRON_KINDS] = {
@@ -39,6 +40,8 @@ const struct mirror_kind neutron_kinds[NEUTRON_KINDS] = {
     [LB_POLICY] = { "lb-policy/", &rs__lb_policy__descriptor, "project_id", NULL },
     [LB_RULE] = { "lb-rule/", &rs__lb_rule__descriptor, "project_id", NULL },
     [LB_REPORT] = { "lb-report/", &rs__lb_report__descriptor, NULL, NULL },
+    [SHARE_SERVER] = { "share/", &rs__share_server__descriptor, "project_id", NULL },
+    [SHARE_REPORT] = { "share-report/", &rs__share_report__descriptor, NULL, NULL },
     [RBAC] = { "rbac/", &rs__neutron_rbac__descriptor, "object_id", NULL },
     [CLAIM] = { "claim/", &rs__neutron_claim__descriptor, "owner", NULL },
     [VPN_SERVICE] = { "vpn-service/", &rs__vpn_service__descriptor, "project_id", NULL },

@@ -287,8 +287,9 @@ static int update(struct rest_call *call)
         return call->status;
     if (port_read_ips(call, &wants, &count) || (wants && port_address(call, port, wants, count)) || read_rest(call, port, false))
         return call->status;
-    if (port->balancer_id[0] && changes_identity(PORT_OF(record), port))
-        return rest_fail_as(call, 409, "ServicePortInUse", "The addresses, device and host of port %s are those of load balancer %s.", port->id, port->balancer_id);
+    if (port_holder(port)[0] && changes_identity(PORT_OF(record), port))
+        return rest_fail_as(call, 409, "ServicePortInUse", "The addresses, device and host of port %s are those of %s %s.", port->id,
+                            port->share_id[0] ? "share" : "load balancer", port_holder(port));
     if (strcmp(host, port->host) != 0) {
         port->status = "DOWN";
         if (port->host[0] && port_need_dhcp(call, port->network_id))
@@ -307,7 +308,7 @@ static int delete(struct rest_call *call)
 
     if (port == NULL)
         return call->status;
-    if (port_is_router(port) || port->balancer_id[0] || strcmp(port->device_owner, "network:floatingip") == 0)
+    if (port_is_router(port) || port_holder(port)[0] || strcmp(port->device_owner, "network:floatingip") == 0)
         return rest_fail_as(call, 409, "ServicePortInUse", "Port %s cannot be deleted directly via the port API: has device owner %s.", port->id,
                             port->device_owner);
     port_drop(call, record);

@@ -17,6 +17,7 @@ enum neutron_kind {
     FIREWALL_RULE, FIREWALL_POLICY, FIREWALL_GROUP, FIREWALL_REPORT,
     QOS_POLICY, METER_LABEL, SEALED,
     BALANCER, LB_LISTENER, LB_POOL, LB_MEMBER, LB_MONITOR, LB_POLICY, LB_RULE, LB_REPORT,
+    SHARE_SERVER, SHARE_REPORT,
     MACHINE,
     NEUTRON_KINDS
 };
@@ -45,6 +46,9 @@ enum {
     NEUTRON_SUBNETS_MAX = 1000,     /* Of one network. */
     NEUTRON_POOL_SUBNETS_MAX = 16384,   /* Of one subnet pool. */
 };
+
+/* The load balancer or share in whose namespace the port is; "": none. */
+static inline const char *port_holder(const Rs__NeutronPort *port) { return port->share_id[0] ? port->share_id : port->balancer_id; }
 
 #define NEUTRON_DOMAIN "openstacklocal."   /* Of ports on networks that have none of their own. */
 

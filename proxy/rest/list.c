@@ -319,7 +319,7 @@ static bool consider(void *page, const struct mirror_record *record)
     struct page *p = page;
     const char  *owner = owner_field(p, record->kind);
 
-    if (owner && strcmp(record_text(record->message, owner), p->call->project) != 0)
+    if ((owner && strcmp(record_text(record->message, owner), p->call->project) != 0) || rest_hides(p->call, record))
         return false;
     for (uint32_t i = 0; i < p->filters; i++)
         if (!fits(&p->filter[i], record->message))

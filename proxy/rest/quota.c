@@ -12,9 +12,21 @@
 
 #define DEFAULTS ".default"   /* Where the limits of all projects are that have none of their own. */
 
+static const char *key_prefix(const struct rest_call *call)
+{
+    return call->rest->api->quota_keys ? call->rest->api->quota_keys : "";
+}
+
+static const struct mirror_record *record_of(const struct rest_call *call, const char *project)
+{
+    char key[MIRROR_KEY_MAX];
+
+    return mirror_key(key, "%s%s", key_prefix(call), project) == 0 ? mirror_get(call->mirror, REST_QUOTAS, key) : NULL;
+}
+
 static const Rs__RestQuotas *quotas_of(const struct rest_call *call, const char *project)
 {
-    const struct mirror_record *record = mirror_get(call->mirror, REST_QUOTAS, project);
+    const struct mirror_record *record = record_of(call, project);
     return record ? MIRROR_MESSAGE(record, Rs__RestQuotas) : NULL;
 }
 
@@ -63,7 +75,7 @@ int64_t rest_used(struct rest_call *call, const char *project, const char *quota
 int64_t rest_usage(struct rest *rest, const char *project, const char *quota)
 {
     struct arena     arena;
-    struct rest_call call = { .rest = rest, .ctx = rest->ctx, .arena = &arena, .mirror = &rest->mirror };
+    struct rest_call call = { .rest = rest, .ctx = rest->ctx, .arena = &arena, .mirror = rest->borrowed ? rest->borrowed : &rest->mirror };
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     int64_t used = rest_used(&call, project, quota);
@@ -271,9 +283,9 @@ int rest_quota_store(struct rest_call *call, const char *key, bool check_usage)
                              "requested limit is %lld.", quota, (long long)used, (long long)limit->limit);
         fresh.limits[fresh.n_limits++] = limit++;
     }
-    const struct mirror_record *record = mirror_get(call->mirror, REST_QUOTAS, key);
-    txn_require(call->txn, CONTROL_IF_MOD_REVISION, record ? record->mod_revision : 0, "quota/%s", key);
-    txn_put(call->txn, &fresh.base, "quota/%s", key);
+    const struct mirror_record *record = record_of(call, key);
+    txn_require(call->txn, CONTROL_IF_MOD_REVISION, record ? record->mod_revision : 0, "quota/%s%s", key_prefix(call), key);
+    txn_put(call->txn, &fresh.base, "quota/%s%s", key_prefix(call), key);
     return 0;
 }
 
@@ -300,7 +312,7 @@ int rest_quota_put(struct rest_call *call)
 
 int rest_quota_delete(struct rest_call *call)
 {
-    const struct mirror_record *record = mirror_get(call->mirror, REST_QUOTAS, call->param[0]);
+    const struct mirror_record *record = record_of(call, call->param[0]);
 
     if (record)
         txn_replace(call->txn, record, NULL);

@@ -12,6 +12,8 @@ bool rest_sees(const struct rest_call *call, const struct mirror_record *record)
 {
     const char *owner = call->mirror->kinds[record->kind].owner;
 
+    if (rest_hides(call, record))
+        return false;
     if (call->admin || call->rest->api->sees)
         return call->admin || call->rest->api->sees(call, record);
     return owner == NULL || strcmp(record_text(record->message, owner), call->project) == 0;
@@ -207,7 +209,8 @@ const char *rest_host_url(struct rest_call *call)
 {
     if (call->inside)
         return "";   /* Nobody follows the links. */
-    return rest_str(call, http_origin(call->rq, call->arena));
+    const char *origin = http_origin(call->rq, call->arena), *root = call->rest->api->root;
+    return rest_str(call, origin && root ? arena_printf(call->arena, "%s%s", origin, root) : origin);
 }
 
 /* Clients that put the project into the path get it back in links. */

@@ -514,7 +514,8 @@ int rest_inside(struct rest *rest, const struct rest_inside *inside, rest_handle
     struct rest_call    *call = arena_new(&arena, struct rest_call);
     if (rq && call) {
         snprintf(rq->trace, sizeof rq->trace, "%s", inside->trace ? inside->trace : "");
-        *call = (struct rest_call) { .rest = rest, .ctx = rest->ctx, .rq = rq, .arena = &arena, .mirror = &rest->mirror, .route = &route,
+        *call = (struct rest_call) { .rest = rest, .ctx = rest->ctx, .rq = rq, .arena = &arena, .route = &route,
+                                     .mirror = rest->borrowed ? rest->borrowed : &rest->mirror,
                                      .version = rest->api->newest, .body = inside->body, .inside = inside };
         snprintf(call->who.project_id, sizeof call->who.project_id, "%s", inside->project ? inside->project : "");
         snprintf(call->who.user_id, sizeof call->who.user_id, "%s", inside->user ? inside->user : "");
@@ -611,6 +612,13 @@ WAITS static int serve(struct rest_call *call)
     return run(call);
 }
 
+bool rest_claims(const struct rest_api *api, const struct http_request *rq)
+{
+    size_t size = strlen(api->root);
+
+    return slice_starts(rq->raw_path, slice_str(api->root)) && (rq->raw_path.size == size || rq->raw_path.data[size] == '/');
+}
+
 void rest_handle(void *ctx, struct http_request *rq)
 {
     struct rest      *rest = ctx;
@@ -625,10 +633,14 @@ void rest_handle(void *ctx, struct http_request *rq)
     call->arena = &rq->arena;
     call->mirror = rest->borrowed ? rest->borrowed : &rest->mirror;
     call->project = "";
+    struct slice whole = rq->raw_path;
+    if (rest->api->root)
+        rq->raw_path = whole.size > strlen(rest->api->root) ? slice_from(whole, strlen(rest->api->root)) : SLICE("/");
     serve(call);
     rest_subject_answered(call);
     if (!http_reply_begun(rq))
         reply(call);
+    rq->raw_path = whole;
     json_decref(call->answer);
     json_decref(call->root);
 }

@@ -145,6 +145,8 @@ struct rest_api {
     const char               *other_types;   /* Words that clients put there instead; NULL: none. */
     const char               *records;   /* Prefix in the control store: "volume/" */
     const char               *path;      /* "/v3"; "": none. */
+    const char               *root;      /* "/share": before every path, where it shares a port. NULL: nothing is. */
+    const char               *quota_keys;   /* Before the keys of its quotas, where it borrows another's records. NULL: nothing is. */
     const char               *old_path;  /* "/v2": the same, always in the oldest microversion. NULL: none. */
     const char               *old_header;   /* Another one that names the microversion alone; NULL: none. */
     uint16_t                  major, newest;   /* 3, 70: microversions 3.0 to 3.70. */
@@ -179,6 +181,8 @@ struct rest_api {
     WAITS int (*discover)(struct rest_call *call, bool top);
     /* Does the caller, who is no admin, see the record at all? Not given: if it is of the token's project, or nobody's. */
     bool (*sees)(const struct rest_call *call, const struct mirror_record *record);
+    /* Is the record another API's? No client of this one finds or lists it then, not even an admin. Not given: none is. */
+    bool (*hides)(const struct mirror_record *record);
     /* For rest_select(): offers a cover (scan.h) of what sees() allows. NULL: all records are looked at. */
     void (*scope)(struct rest_call *call, struct rest_scan *scan);
     /* The body of an error, by call->status and call->message, in the arena; NULL: no memory. Not given: as Nova and Cinder have it. */
@@ -207,6 +211,7 @@ WAITS int  rest_start(struct rest *rest, const struct rest_api *api, struct env 
 /* A second API over the records and the context of a service that runs. It needs no stop. */
 void       rest_borrow(struct rest *rest, const struct rest_api *api, struct rest *owner);
 WAITS void rest_stop(struct rest *rest);             /* After its last request. Accepts one that did not start. */
+bool       rest_claims(const struct rest_api *api, const struct http_request *rq);   /* Is the path below its 'root'? */
 WAITS void rest_handle(void *rest, struct http_request *rq);   /* An http_handler. */
 
 /* --- A call. --- */
@@ -298,6 +303,10 @@ bool        rest_is_word(const char *words, struct slice text);        /* Is it 
 bool        rest_bool_parse(struct slice text, bool *ret);
 
 /* --- Records (record.c). --- */
+static inline bool rest_hides(const struct rest_call *call, const struct mirror_record *record)
+{
+    return !call->inside && call->rest->api->hides && call->rest->api->hides(record);
+}
 /* Does the caller see it? Who does not is told that it is not there. */
 bool rest_sees(const struct rest_call *call, const struct mirror_record *record);
 /* The record of the caller's project; of any, for an admin, and of kinds that belong to nobody. NULL: call->status is 404. */

@@ -148,6 +148,7 @@ enum storage_method {
     METHOD_SERVER_ASK = 56,          /* Of hosts of servers (compute/server/tell.c). */
     METHOD_HOST_STEP,                /* Of proxies, by compute hosts that are none (compute/server/life/delegate.c). */
     METHOD_HOST_VOUCH,               /* Between compute hosts (compute/server/life/lease.c). */
+    METHOD_SHARE_FREEZE,             /* Of hosts of shares (compute/share/disks.c). */
     METHOD_NODE_CERTIFY = 60,        /* cluster/members/certificates.h */
     METHOD_NODE_CALL = 62,           /* admin/api/node_calls.c */
     /* A new method needs a line in cluster/members/access.c, which says who may call it. */

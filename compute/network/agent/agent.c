@@ -339,6 +339,17 @@ int network_agent_start(const struct network_agent_options *options, struct netw
     return 0;
 }
 
+int network_agent_share_space(const struct network_agent *a, const char *share_id, char ret_path[NETWORK_SPACE_PATH_MAX])
+{
+    for (const struct want_space *s = a->want ? a->want->spaces : NULL; s; s = s->next) {
+        if (s->type != WANT_FILE_SHARE || strcmp(s->id, share_id) != 0)
+            continue;
+        snprintf(ret_path, NETWORK_SPACE_PATH_MAX, SPACE_DIRECTORY "/%s", s->name);
+        return s->rc;
+    }
+    return -ENOENT;
+}
+
 /* The mirror has the last heartbeat, so it also has all that was placed here. */
 static bool has_left(const struct network_agent *a)
 {

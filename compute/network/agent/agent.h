@@ -43,6 +43,9 @@ struct network_tap {
 WAITS int network_agent_tap(struct network_agent *agent, const char *port_id, int64_t deadline, struct network_tap *ret, struct error *err);
 /* The same, for a guest that is about to open it. A tap of the other mode is replaced: the kernel fixes the mode at creation. */
 WAITS int network_agent_guest_tap(struct network_agent *agent, const char *port_id, bool multi_queue, int64_t deadline, struct network_tap *ret, struct error *err);
+/* The path of the namespace of a share, whose port network_agent_tap() has awaited. -ENOENT: it is no longer here. */
+enum { NETWORK_SPACE_PATH_MAX = 128 };
+int network_agent_share_space(const struct network_agent *agent, const char *share_id, char ret_path[NETWORK_SPACE_PATH_MAX]);
 /* Lines for /metrics: what routers of this host counted under metering labels, up to ten seconds ago. */
 struct text;
 void network_agent_metrics(const struct network_agent *agent, struct text *text);

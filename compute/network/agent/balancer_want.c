@@ -1,4 +1,4 @@
-/* The namespace of a load balancer: a veth for each of its ports, their addresses, and routes to clients and members.
+/* The namespace of a load balancer or a share: a veth for each of its ports, their addresses, and routes to clients and members.
  * The outer ends are named like taps, so that port security and QoS treat them like a server's. */
 #include "compute/network/agent/interest.h"
 #include "compute/network/balancer/tree.h"
@@ -61,7 +61,7 @@ static void add_port(struct want_draft *d, struct want_space *space, const Rs__N
             if (prefix_parse(subnet->host_routes[k]->destination, &to, NULL))
                 route(d, space, to, subnet->host_routes[k]->nexthop, vip);
         route(d, space, (struct prefix){.first.version = address.version}, subnet->gateway_ip, vip);
-        if (!vip)
+        if (!vip && port->balancer_id[0])
             route_members(d, space, subnet, prefix);
     }
 }
@@ -85,5 +85,17 @@ void want_balancers(struct want_draft *d)
         MIRROR_EACH_BY(port, mirror, PORT, "balancer_id", lb->id)
             if (port != vip)
                 add_port(d, space, PORT_OF(port), false);
+    }
+}
+
+void want_shares(struct want_draft *d)
+{
+    MIRROR_EACH_BY(r, d->options->mirror, SHARE_SERVER, "host", d->options->host) {
+        const char *id = record_text(r->message, "id");
+        const struct mirror_record *port = mirror_get(d->options->mirror, PORT, record_text(r->message, "port_id"));
+        struct want_space *space = port ? want_space_add(d, WANT_FILE_SHARE, id) : NULL;
+
+        if (space && space->id)
+            add_port(d, space, PORT_OF(port), false);
     }
 }

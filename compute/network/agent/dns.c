@@ -53,7 +53,7 @@ struct dns_account {
 
 static bool is_guest(const Rs__NeutronPort *port)
 {
-    return port->host[0] && !port->balancer_id[0] &&
+    return port->host[0] && !port_holder(port)[0] &&
            !slice_starts(slice_str(port->device_owner), SLICE("network:"));
 }
 

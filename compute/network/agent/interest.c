@@ -122,6 +122,8 @@ bool interest_concerns(const struct interest *set, const struct mirror *mirror, 
     case LB_POLICY:
     case LB_RULE:
     case LB_REPORT:
+    case SHARE_SERVER: /* Its port changes with its host. */
+    case SHARE_REPORT:
     case MACHINE: /* The periodic round notices that a host has left. */
         return false;
     case CLAIM:

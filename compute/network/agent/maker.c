@@ -278,7 +278,7 @@ static void drop_leftover(void *ctx, const char *name)
 
 static void drop_spaces(struct maker *maker, const struct want *want)
 {
-    static const char *const words[] = { "dhcp", "router", "lb" };
+    static const char *const words[] = { "dhcp", "router", "lb", "share" };
     struct leftovers         l = { maker, want };
     char                     prefix[WANT_NAME_MAX];
 

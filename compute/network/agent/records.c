@@ -39,12 +39,13 @@ static void put_features(struct network_agent *a, struct arena *arena, Rs__Neutr
         { "haproxy", HAPROXY_PROGRAM },
         { "member-tls", HAPROXY_PROGRAM },   /* Only a proxy of release 0.5 looks for it. */
         { VPN_FEATURE, VPN_PROGRAM },
+        { HOST_SHARE_FEATURE, GANESHA_VFS },
     };
 
     host->features = arena_array(arena, char *, REST_COUNT(features) + 1);
     host->n_features = 0;
     for (uint32_t i = 0; host->features && i < REST_COUNT(features); i++)
-        if (!network_stand_in && access(features[i].program, X_OK) == 0)
+        if (!network_stand_in && access(features[i].program, F_OK) == 0)
             host->features[host->n_features++] = features[i].name;
     if (host->features && a->options.physical)
         host->features[host->n_features++] = DNS_UPLINK_FEATURE;

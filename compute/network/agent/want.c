@@ -54,7 +54,7 @@ void want_name(char out[NETWORK_NIC_MAX], char kind, const char *id)
 
 struct want_space *want_space_add(struct want_draft *d, enum want_type type, const char *id)
 {
-    static const char *const words[] = { [WANT_DHCP] = "dhcp", [WANT_ROUTER] = "router", [WANT_BALANCER] = "lb" };
+    static const char *const words[] = { [WANT_DHCP] = "dhcp", [WANT_ROUTER] = "router", [WANT_BALANCER] = "lb", [WANT_FILE_SHARE] = "share" };
     struct want_space       *space = piece(d, sizeof *space);
     const char              *own = d->options->netns;
 
@@ -230,7 +230,7 @@ static void read_ports(struct want_draft *d, struct want_net *net)
         d->ports[d->port_count++] = port;
         net->port_count++;
         net->remote = net->remote || (!here && mirror_get(mirror, NETWORK_HOST, want_port_host(d, port)));
-        net->guests |= here && !want_is_router_port(port) && !port->balancer_id[0];
+        net->guests |= here && !want_is_router_port(port) && !port_holder(port)[0];
         interest_add(d, port->id);
         if (want_is_router_port(port))
             interest_add(d, port->device_id);
@@ -474,7 +474,7 @@ static void want_ports(struct want_draft *d, const struct want_net *net)
 
     for (uint32_t i = 0; i < net->port_count; i++) {
         const Rs__NeutronPort *port = net->ports[i];
-        if (!want_port_here(d, port) || port->balancer_id[0])
+        if (!want_port_here(d, port) || port_holder(port)[0])
             continue;
         if (want_is_router_port(port)) {
             want_made(d, net, port, NULL);
@@ -567,6 +567,7 @@ struct want *want_new(const struct want_options *options)
             want_forward_dns(&d, s);
     want_routers(&d);
     want_balancers(&d);
+    want_shares(&d);
     want_filters(&d);
     tunnel_guard_machine(&d);
     interest_finish(&d);

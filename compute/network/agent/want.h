@@ -5,6 +5,7 @@
  *   dhcp      a network's DHCP and DNS server, and the metadata service for its guests   "rs-1f2e3d4c-dhcp-NETWORK"
  *   router    interfaces, NAT, routes, router advertisements, metadata                   "rs-1f2e3d4c-router-ROUTER"
  *   balancer  a load balancer's ports, for its HAProxy                                   "rs-1f2e3d4c-lb-LOADBALANCER"
+ *   share     a share's port, for its NFS server                                         "rs-1f2e3d4c-share-SHARE"
  *
  * Names of links: "rsK-" and the first 11 characters of a record's id. K is b: bridge of a network, x: its VXLAN, m: its veth to the machine,
  * d: its DHCP server's veth, t: tap of a port, i: where it waits for its turn to send, r: veth of a router's port. Both ends of a veth between our namespaces have the same name. */
@@ -26,7 +27,7 @@ enum {
 };
 #define WANT_METADATA "169.254.169.254"
 
-enum want_type { WANT_MAIN, WANT_MACHINE, WANT_DHCP, WANT_ROUTER, WANT_BALANCER };
+enum want_type { WANT_MAIN, WANT_MACHINE, WANT_DHCP, WANT_ROUTER, WANT_BALANCER, WANT_FILE_SHARE };
 enum want_kind {
     WANT_BRIDGE, WANT_VXLAN, WANT_TAP,
     WANT_VETH,          /* Makes both ends; the other one goes to the space 'inner'. */
@@ -200,6 +201,7 @@ void want_dscp(struct want_draft *draft);   /* A chain of the bridge table. */
 void want_meters(struct want_draft *draft, struct want_space *space, const Rs__NeutronRouter *router, const char *gateway);
 /* balancer_want.c */
 void want_balancers(struct want_draft *draft);
+void want_shares(struct want_draft *draft);
 /* router.c */
 void want_routers(struct want_draft *draft);
 void want_prefix_add(struct want_draft *draft, struct want_prefix **list, struct prefix prefix);

@@ -139,7 +139,7 @@ WAITS static int volume_attach(struct rest_call *call)
     Rs__NovaDisk   *disk = record_new(call->arena, &rs__nova_disk__descriptor);
     if (disk == NULL)
         return -ENOMEM;
-    if (cinder_volume_get(nova_of(call)->options.cinder, id, call->arena, &volume) || (strcmp(volume.project, call->project) != 0 && !call->admin))
+    if (cinder_volume_get(nova_of(call)->options.cinder, id, call->arena, &volume) || volume.is_share || (strcmp(volume.project, call->project) != 0 && !call->admin))
         return rest_fail(call, 404, "Volume %s could not be found.", id);
     if (check_volume(call, s, &volume) || choose_device(call, s, disk))
         return call->status;

@@ -58,7 +58,7 @@ static int take_volume(struct making *m, Rs__NovaDisk *disk, const char *id)
     struct rest_call    *call = m->call;
     struct cinder_volume v;
 
-    if (!uuid_parse(slice_str(id), NULL) || cinder_volume_get(nova_of(call)->options.cinder, id, call->arena, &v) ||
+    if (!uuid_parse(slice_str(id), NULL) || cinder_volume_get(nova_of(call)->options.cinder, id, call->arena, &v) || v.is_share ||
         (strcmp(v.project, call->project) != 0 && !call->admin))
         return rest_fail(call, 400, "Block Device Mapping is Invalid: failed to get volume %.255s.", id);
     if (v.multiattach && call->version < 60)
@@ -103,7 +103,7 @@ static int make_volume(struct making *m, Rs__NovaDisk *disk, const char *source,
         }
     } else if (strcmp(source, "snapshot") == 0) {
         struct cinder_snapshot s;
-        if (cinder_snapshot_get(nova_of(call)->options.cinder, id, call->arena, &s) || (strcmp(s.project, call->project) != 0 && !call->admin))
+        if (cinder_snapshot_get(nova_of(call)->options.cinder, id, call->arena, &s) || s.of_share || (strcmp(s.project, call->project) != 0 && !call->admin))
             return rest_fail(call, 400, "Block Device Mapping is Invalid: failed to get snapshot %.255s.", id);
         disk->size = disk->size ? disk->size : s.size;
         if (disk->boot_index == 0) {

@@ -22,17 +22,18 @@ static bool is_moving(const struct mirror *mirror, const Rs__NovaServer *s)
                2 * SERVER_ALIVE_S * (NS_PER_S / NS_PER_US);
 }
 
-bool nova_host_leave(struct nova *nova)
+bool nova_host_leave(struct nova *nova, uint32_t shares)
 {
     const struct mirror *mirror = &nova->rest.mirror;
     struct life *life = nova->life;
     int64_t now = env_now(nova->options.env);
-    bool left = false;
+    bool left = shares > 0;
 
     if (!life->work || mirror_count_by(mirror, SERVER_HOST, NULL, NULL) < 2)
         return false;
-    if (!life->leaving)
+    if (!life->leaving || shares < life->shares_left)
         life->moved_at = now;
+    life->shares_left = shares;
     life->leaving = true;
     MIRROR_EACH_BY(r, mirror, SERVER, "host", nova->host.name) {
         left |= rest_is_word("active paused", slice_str(SERVER_OF(r)->vm_state));

@@ -39,6 +39,7 @@ struct life {
     int64_t           started_at;
     bool              leaving;           /* leave.c: the machine is about to stop, */
     int64_t           moved_at;          /* and a server was last seen on its way then. */
+    uint32_t          shares_left;       /* At the last look. */
     bool              halting;
     struct wait_group stopping;          /* nova_host_stop() runs. */
 };

@@ -20,10 +20,11 @@ static json_t *record_json(struct cinder *cinder, const Rs__CinderBackup *b)
                        ? json_sprintf("%s/%s", project.domain_name, project.name)
                        : json_string(known ? project.name : "");
 
-    return json_pack("{s:s, s:s, s:s, s:o, s:s, s:s, s:s, s:I, s:b, s:o}", "name", b->name, "description",
+    return json_pack("{s:s, s:s, s:s, s:o, s:s, s:s, s:s, s:I, s:b, s:o, s:s*}", "name", b->name, "description",
                      b->description, "project_id", b->project_id, "project_name", name, "user_id", b->user_id,
                      "group_id", b->group_id, "parent_id", b->parent_id, "size", (json_int_t)b->size,
-                     "protection", b->protection, "metadata", rest_pairs_json(b->metadata, b->n_metadata));
+                     "protection", b->protection, "metadata", rest_pairs_json(b->metadata, b->n_metadata),
+                     "share_network", b->of_share ? b->share_network : NULL);
 }
 
 struct slice backup_describe(struct cinder *cinder, const Rs__CinderBackup *b, const Rs__CinderVolume *v,
@@ -149,12 +150,14 @@ int backup_read_about(struct arena *arena, struct slice text, Rs__CinderBackup *
     }
     b->size = json_number_of(record, "size");
     b->protection = json_is_true(json_object_get(record, "protection"));
+    b->of_share = json_is_string(json_object_get(record, "share_network"));
+    b->share_network = text_of(arena, record, "share_network");
     b->volume_id = text_of(arena, about, "id");
     b->type_name = text_of(arena, about, "volume_type");
     *ret_project_name = text_of(arena, record, "project_name");
     *ret_volume_name = text_of(arena, about, "name");
     json_decref(about);
-    if (rc || !b->volume_id || !b->type_name || !*ret_project_name || !*ret_volume_name)
+    if (rc || !b->share_network || !b->volume_id || !b->type_name || !*ret_project_name || !*ret_volume_name)
         return -ENOMEM;
     return b->size >= 1 && b->size <= CINDER_SIZE_MAX ? 0 : -E_CORRUPT;
 }

@@ -192,6 +192,8 @@ void backup_init(struct rest_call *call, Rs__CinderBackup *backup, const Rs__Cin
         backup->type_id = volume->type_id;
         backup->type_name = rest_str(call, cinder_type_name(call->mirror, volume->type_id));
         backup->encrypted = cinder_volume_encrypted(volume);
+        backup->of_share = volume->share != NULL;
+        backup->share_network = volume->share ? volume->share->network_id : "";
     }
     backup->target = rest_str(call, target);
     backup->availability_zone = target[0] ? backup->target : CINDER_ZONE;
@@ -446,19 +448,24 @@ static const struct mirror_record *restored_type(struct rest_call *call, const R
         const Rs__CinderType *type = TYPE_OF(r);
         bool                  compress;
 
-        if (!cinder_type_usable(call, type) || (type->encryption != NULL) != backup_is_encrypted(backup) ||
+        if (!cinder_type_usable(call, type) || type->for_shares != backup->of_share || cinder_type_encrypts(type) != backup_is_encrypted(backup) ||
             cinder_type_place(cinder_of(call), type, &compress) == NULL)
             continue;
         if (strcmp(type->id, backup->type_id) == 0)
             return r;
         if (strcmp(type->name, backup->type_name) == 0)
             named = r;
-        if (type->encryption && encrypted == NULL)
+        if (cinder_type_encrypts(type) && encrypted == NULL)
             encrypted = r;
     }
     if (named)
         return named;
-    return encrypted ? encrypted : cinder_type_find(call, "");
+    if (encrypted || !backup->of_share)
+        return encrypted ? encrypted : cinder_type_find(call, "");
+    const struct mirror_record *standard = cinder_type_named(call->mirror, SHARE_DEFAULT_TYPE, true);
+    if (standard == NULL)
+        rest_fail(call, 404, "Default share type can not be found.");
+    return standard;
 }
 
 /* A volume as large as the backup. */
@@ -476,6 +483,8 @@ static int new_volume(struct rest_call *call, const Rs__CinderBackup *backup, Rs
     volume->description = BACKUP_RESTORED_TEXT;
     volume->size = backup->size;
     cinder_type_apply(call, type, volume);
+    if (backup->of_share && cinder_share_begin(call, volume, backup->share_network, false))
+        return call->status;
     if (backup->sealed && backup->encrypted && !cinder_volume_encrypted(volume)) {   /* A new cloud has no encrypted type yet. */
         volume->policy = rest_str(call, cinder_stored_policy(call->arena, volume->policy, true));
         volume->compress = false;

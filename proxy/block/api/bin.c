@@ -139,14 +139,14 @@ int cinder_volume_dispose(struct cinder *cinder, const Rs__CinderVolume *volume,
 
 static bool type_fits(const Rs__CinderType *type, const Rs__CinderVolume *v)
 {
-    return type && (type->encryption != NULL) == cinder_volume_encrypted(v);
+    return type && type->for_shares == (v->share != NULL) && cinder_type_encrypts(type) == cinder_volume_encrypted(v);
 }
 
 /* The disk has its own policy and key, so any type can stand in for a deleted one. */
 static const Rs__CinderType *choose_restored_type(struct rest_call *call, const Rs__CinderVolume *v)
 {
     const struct mirror_record *own = mirror_get(call->mirror, TYPE, v->type_id);
-    const Rs__CinderType *standard = cinder_type_default(call, call->project);
+    const Rs__CinderType *standard = cinder_type_default(call->mirror, call->project, v->share != NULL);
 
     if (own && type_fits(TYPE_OF(own), v))
         return TYPE_OF(own);
@@ -160,6 +160,7 @@ static const Rs__CinderType *choose_restored_type(struct rest_call *call, const 
 
 struct quota_share {
     const char *type_id;
+    bool of_share;
     int snapshots;
     int64_t gigabytes;
 };
@@ -216,15 +217,17 @@ static int restore_volume(struct rest_call *call, const char *id, struct quota_s
     v->new_size = 0;
     v->n_attachments = 0;
     v->upload = NULL;
+    if (v->share && strcmp(want->from_project, want->to_project) != 0) /* Its clients were another project's. */
+        cinder_share_begin(call, v, "", v->share->blank);
     v->updated_at = rest_now_us(call);
     txn_require(call->txn, CONTROL_IF_EXISTS, 0, "type/%s", type->id);
     txn_replace(call->txn, record, NULL);
     txn_put(call->txn, &v->base, "volume/%s", id);
-    *ret_share = (struct quota_share){.type_id = v->type_id, .gigabytes = v->size};
+    *ret_share = (struct quota_share){.type_id = v->type_id, .of_share = v->share != NULL, .gigabytes = v->size};
     return restore_snapshots(call, v, ret_share);
 }
 
-/* The type "" stands for all types. */
+/* The type "" stands for all volume types. */
 static int claim_shares(struct rest_call *call, const struct quota_share *shares, size_t count,
                         const char *type_id)
 {
@@ -232,7 +235,7 @@ static int claim_shares(struct rest_call *call, const struct quota_share *shares
     int volumes = 0;
 
     for (size_t i = 0; i < count; i++) {
-        if (type_id[0] && strcmp(shares[i].type_id, type_id) != 0)
+        if (type_id[0] ? strcmp(shares[i].type_id, type_id) != 0 : shares[i].of_share)
             continue;
         volumes++;
         sum.snapshots += shares[i].snapshots;

@@ -59,7 +59,7 @@ struct cinder_volume {                   /* All in the arena. */
     const char      *id, *project, *name, *status, *type_id, *image_id, *policy;   /* 'policy': the storage policy of its disk. */
     const char      *request_id;         /* Of its last job. */
     int64_t          size;               /* GiB. */
-    bool             bootable, multiattach, read_only;
+    bool             bootable, multiattach, read_only, is_share;
     struct rest_pairs image_metadata;
     uint32_t         attachments;
 };
@@ -68,6 +68,7 @@ int cinder_volume_get(struct cinder *cinder, const char *id, struct arena *arena
 struct cinder_snapshot {
     const char *id, *project, *status;
     int64_t     size;                    /* GiB. */
+    bool        of_share;
     struct rest_pairs image_metadata;    /* Of its volume. */
 };
 int cinder_snapshot_get(struct cinder *cinder, const char *id, struct arena *arena, struct cinder_snapshot *ret);   /* Likewise. */

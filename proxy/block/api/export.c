@@ -104,28 +104,44 @@ void cinder_reconnect(struct cinder *cinder, const char *volume_id)
 
 /* --- Exports. --- */
 
-int cinder_find(void *ctx, struct slice name, struct nbd_export *ret, struct error *err)
+static int find_export(struct cinder *cinder, const char *id, bool of_share, struct nbd_export *ret, struct error *err)
 {
-    struct cinder *cinder = ctx;
-    uint8_t        bytes[UUID_BYTES];
-    char           id[UUID_TEXT_MAX];
-
-    if (!uuid_parse(name, bytes))
-        return error_set(err, -ENOENT, "there is no volume of this name");
-    uuid_text(bytes, id);
     const struct mirror_record *record = mirror_get(&cinder->rest.mirror, VOLUME, id);
-    if (record == NULL)
+
+    if (record == NULL || cinder_is_of_share(record) != of_share)
         return error_set(err, -ENOENT, "there is no volume %s", id);
     const Rs__CinderVolume *v = VOLUME_OF(record);
     bool                    busy = v->job != RS__CINDER_JOB__CINDER_NOTHING && v->job != RS__CINDER_JOB__CINDER_EXTEND &&
                                        v->job != RS__CINDER_JOB__CINDER_UPLOAD && v->job != RS__CINDER_JOB__CINDER_UPLOAD_QCOW2 &&
                                        v->job != RS__CINDER_JOB__CINDER_RETYPE;
-    if (busy || rest_is_word("creating deleting error error_deleting restoring-backup", slice_str(v->status)))
+    /* Jobs wait for a share's host, which may yet have data to write. */
+    if (of_share ? !v->share->served : busy || rest_is_word("creating deleting error error_deleting restoring-backup", slice_str(v->status)))
         return error_set(err, -EBUSY, "volume %s is %s", id, v->status);
     task_charge_volume(cinder->options.env, v->project_id, id);
     *ret = (struct nbd_export) { .disk = disk_id_of(id), .read_only = strcmp(v->readonly, "True") == 0 || cinder_attached_read_only(&cinder->rest.mirror, v),
-                                 .multiattach = v->multiattach, .limits = limits_of(&cinder->rest.mirror, v) };
+                                 .multiattach = v->multiattach, .limits = limits_of(&cinder->rest.mirror, v), .of_share = of_share };
     return 0;
+}
+
+int cinder_find(void *cinder, struct slice name, struct nbd_export *ret, struct error *err)
+{
+    uint8_t bytes[UUID_BYTES];
+    char    id[UUID_TEXT_MAX];
+
+    if (!uuid_parse(name, bytes))
+        return error_set(err, -ENOENT, "there is no volume of this name");
+    uuid_text(bytes, id);
+    return find_export(cinder, id, false, ret, err);
+}
+
+int cinder_find_share(struct cinder *cinder, const char *id, struct nbd_export *ret, struct error *err)
+{
+    char key[MIRROR_KEY_MAX];
+    int  rc = find_export(cinder, id, true, ret, err);
+
+    if (rc && mirror_key(key, "%svolume/%s", cinder->rest.mirror.prefix, id) == 0 && mirror_refresh(&cinder->rest.mirror, slice_str(key)) == 0)
+        return find_export(cinder, id, true, ret, err);   /* Another proxy has just let it be served. */
+    return rc;
 }
 
 int cinder_names(void *ctx, struct arena *arena, struct slice **ret_names, uint32_t *ret_count)
@@ -136,7 +152,8 @@ int cinder_names(void *ctx, struct arena *arena, struct slice **ret_names, uint3
     uint32_t                    count = 0;
 
     for (; names && r && count < REST_PAGE_MAX; r = r->after)
-        names[count++] = arena_dup(arena, slice_str(VOLUME_OF(r)->id));
+        if (VOLUME_OF(r)->share == NULL)
+            names[count++] = arena_dup(arena, slice_str(VOLUME_OF(r)->id));
     *ret_names = names;
     *ret_count = count;
     return names ? 0 : -ENOMEM;

@@ -18,7 +18,7 @@ struct owner {
 static int open_owner(struct rest_call *call, struct owner *o)
 {
     *o = (struct owner) { 0 };
-    if (call->route->path[1] == 'v') {
+    if (!slice_starts(slice_str(call->route->path), SLICE("/snapshots"))) {
         o->volume = cinder_volume_copy(call, &o->record);
         if (o->volume)
             o->pairs = PAIRS(o->volume, metadata);

@@ -28,6 +28,8 @@ static int hold_volume(struct rest_call *call)
 
     if (record == NULL)
         return rest_fail(call, 404, "Volume %s could not be found.", id);
+    if (VOLUME_OF(record)->share)
+        return rest_fail(call, 400, "Share %s cannot be restored in place.", id);
     if (cinder_volume_is_held(cinder_of(call), id, holder))
         return 0;
     Rs__CinderVolume *v = rest_copy(call, record);

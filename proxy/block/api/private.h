@@ -8,7 +8,10 @@
  *   attachment/ID transfer/ID message/ID    who uses volumes (cinder_use.proto)
  *   bin/ID bin-snapshot/ID bin-settings/cloud    (bin.proto)
  *   backup/ID lazy/ID        (cinder_backup.proto)
- *   group-type/ID group/ID group-snapshot/ID    (cinder_group.proto) */
+ *   group-type/ID group/ID group-snapshot/ID    (cinder_group.proto)
+ *   share-network/ID         (share.proto)
+ *
+ * compute/share is a second API over these records, and includes this file too. */
 #ifndef PROXY_BLOCK_API_PRIVATE_H
 #define PROXY_BLOCK_API_PRIVATE_H
 
@@ -17,16 +20,19 @@
 #include "proto/cinder.pb-c.h"
 #include "proxy/block/api/bin.h"
 #include "proxy/block/api/part_guard.h"
+#include "proxy/block/api/shares.h"
 #include "proxy/rest/rest.h"
 #include "storage/device/policy.h"
 
 enum cinder_kind { VOLUME = BIN_KINDS, SNAPSHOT, TYPE, QOS, DEFAULT_TYPE, SERVICE, ATTACHMENT, TRANSFER, MESSAGE, BACKUP, GROUP_TYPE,
-                   GROUP, GROUP_SNAPSHOT, LAZY_RESTORE, CINDER_KINDS };
+                   GROUP, GROUP_SNAPSHOT, LAZY_RESTORE, SHARE_NETWORK, CINDER_KINDS };
 
 #define GIB (UINT64_C(1) << 30)
 #define CINDER_ZONE "nova"
 #define CINDER_HOST "ringstack@ring"         /* A pool is a storage policy: "ringstack@ring#replicated-3". */
 #define CINDER_DEFAULT_TYPE "__DEFAULT__"    /* Cinder's name for it. */
+#define SHARE_DEFAULT_TYPE "default"
+#define SHARE_SPEC_ENCRYPTED "ringstack:encrypted"
 #define CINDER_VENDOR "Ringstack"
 #define CINDER_BACKEND "ringstack"
 #define CINDER_PROTOCOL "nbd"
@@ -61,6 +67,7 @@ struct cinder {
     const struct cinder_images *images;      /* NULL: there is no image service yet. */
     const struct cinder_servers *servers;    /* NULL: the server service does not run. */
     void                 *servers_ctx;
+    const struct cinder_shares *shares;      /* NULL: the share service does not run. */
     struct part_guard     part_guard;
     struct agent         *statuses;          /* status.c */
     struct mirror_listener limits;           /* Of its connections. */
@@ -95,10 +102,14 @@ bool cinder_zone_exists(const struct cinder *cinder, const char *name);
 int  cinder_zone_read(struct rest_call *call, const char *inherited, char **ret_zone);
 
 /* --- Types (type.c): what a volume gets by its type. --- */
-/* By id or name, if the caller may use it; "" is the default. NULL: call->status is 404. */
+static inline bool cinder_call_is_for_shares(const struct rest_call *call) { return call->rest->borrowed != NULL; }
+/* By id or name, among the types of the call's API, if the caller may use it; "" is the default. NULL: call->status is 404. */
 const struct mirror_record *cinder_type_find(struct rest_call *call, const char *name);
 bool cinder_type_usable(const struct rest_call *call, const Rs__CinderType *type);   /* By the caller. */
-const Rs__CinderType *cinder_type_default(struct rest_call *call, const char *project);   /* NULL: there is none. */
+/* NULL: there is none. */
+const Rs__CinderType *cinder_type_default(const struct mirror *mirror, const char *project, bool for_shares);
+const struct mirror_record *cinder_type_named(const struct mirror *mirror, const char *name, bool for_shares);
+bool cinder_type_encrypts(const Rs__CinderType *type);
 const char *cinder_type_name(const struct mirror *mirror, const char *id);   /* "" when it is gone. */
 /* The storage policy that a type asks for; NULL: no pool has what it asks for. */
 const struct policy *cinder_type_place(const struct cinder *cinder, const Rs__CinderType *type, bool *ret_compress);
@@ -109,6 +120,14 @@ int cinder_type_check_specs(struct rest_call *call, const Rs__CinderType *type, 
 void cinder_type_apply(struct rest_call *call, const struct mirror_record *type, Rs__CinderVolume *volume);
 bool cinder_type_in_use(const struct mirror *mirror, const char *type_id);
 const struct policy *cinder_policy_named(const struct cinder *cinder, const char *name);   /* NULL: there is none. */
+
+/* --- Shares (shares.c). --- */
+bool cinder_is_of_share(const struct mirror_record *record);   /* A volume, snapshot, backup or type. */
+/* A job that would pull the disk from under a share's host waits until the host has let it go. */
+bool cinder_share_holds_up(const Rs__CinderVolume *volume);
+/* Makes 'volume' a share that admits nobody, on that network or on any. */
+int  cinder_share_begin(struct rest_call *call, Rs__CinderVolume *volume, const char *network_id, bool blank);
+int  cinder_share_quota_take(struct rest_call *call, const char *project, int shares, int snapshots, int64_t gigabytes);
 
 /* --- Encryption (encryption_api.c). --- */
 bool        cinder_volume_encrypted(const Rs__CinderVolume *volume);

@@ -17,7 +17,7 @@ int cinder_volume_get(struct cinder *cinder, const char *id, struct arena *arena
         .id = v->id, .project = v->project_id, .name = v->name, .status = v->status, .type_id = v->type_id, .image_id = v->image_id,
         .policy = cinder_volume_policy(v), .request_id = v->request_id, .size = v->size,
         .bootable = v->bootable, .multiattach = v->multiattach, .read_only = strcmp(v->readonly, "True") == 0,
-        .image_metadata = PAIRS(v, image_metadata), .attachments = (uint32_t)v->n_attachments,
+        .image_metadata = PAIRS(v, image_metadata), .attachments = (uint32_t)v->n_attachments, .is_share = v->share != NULL,
     };
     return 0;
 }
@@ -29,7 +29,7 @@ int cinder_snapshot_get(struct cinder *cinder, const char *id, struct arena *are
 
     if (s == NULL)
         return record ? -ENOMEM : -ENOENT;
-    *ret = (struct cinder_snapshot) { .id = s->id, .project = s->project_id, .status = s->status, .size = s->size };
+    *ret = (struct cinder_snapshot) { .id = s->id, .project = s->project_id, .status = s->status, .size = s->size, .of_share = s->of_share };
     struct cinder_volume volume;
     int                  rc = cinder_volume_get(cinder, s->volume_id, arena, &volume);
     if (rc == 0)
@@ -147,7 +147,7 @@ static int attach(struct rest_call *call)
     struct attaching            a = { .record = mirror_get(call->mirror, ATTACHMENT, want->id) };
 
     a.volume_record = mirror_get(call->mirror, VOLUME, want->volume_id);
-    if (a.volume_record == NULL)
+    if (a.volume_record == NULL || VOLUME_OF(a.volume_record)->share)
         return rest_fail(call, 404, "Volume %s could not be found.", want->volume_id);
     a.volume = rest_copy(call, a.volume_record);
     a.attachment = a.record ? rest_copy(call, a.record) : NULL;

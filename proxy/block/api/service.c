@@ -38,14 +38,16 @@ static void count_volume(const ProtobufCMessage *record, struct mirror_adder *ad
 {
     const Rs__CinderVolume *v = (const Rs__CinderVolume *)record;
 
-    count_typed(adder, "volumes", v->project_id, v->type_id, v->new_size > v->size ? v->new_size : v->size);
+    if (v->share == NULL)
+        count_typed(adder, "volumes", v->project_id, v->type_id, v->new_size > v->size ? v->new_size : v->size);
 }
 
 static void count_snapshot(const ProtobufCMessage *record, struct mirror_adder *adder)
 {
     const Rs__CinderSnapshot *s = (const Rs__CinderSnapshot *)record;
 
-    count_typed(adder, "snapshots", s->project_id, s->type_id, s->size);
+    if (!s->of_share)
+        count_typed(adder, "snapshots", s->project_id, s->type_id, s->size);
 }
 
 static void count_backup(const ProtobufCMessage *record, struct mirror_adder *adder)
@@ -73,7 +75,7 @@ static int64_t used(struct rest_call *call, const char *project, const char *quo
     for (uint32_t i = 0; i < REST_COUNT(typed); i++) {
         if (!quota_is(quota, typed[i], &name))
             continue;
-        const struct mirror_record *type = name ? mirror_by(call->mirror, TYPE, "name", name, NULL) : NULL;
+        const struct mirror_record *type = name ? cinder_type_named(call->mirror, name, false) : NULL;
         const char                 *id = type ? TYPE_OF(type)->id : "";
         if (name && type == NULL)
             return 0;
@@ -87,7 +89,7 @@ static void more_quotas(struct rest_call *call, void (*add)(void *arg, const cha
     static const char *const kinds[] = { "volumes", "snapshots", "gigabytes" };
 
     for (const struct mirror_record *r = call->mirror->first[TYPE]; r; r = r->after)
-        for (int i = 0; i < 3; i++)
+        for (int i = 0; i < 3 && !TYPE_OF(r)->for_shares; i++)
             add(arg, rest_str(call, arena_printf(call->arena, "%s_%s", kinds[i], TYPE_OF(r)->name)));
 }
 
@@ -100,6 +102,9 @@ int cinder_quota_claim(struct rest_call *call, const char *project, const char *
 
 int cinder_quota_take(struct rest_call *call, const char *project, const char *type_id, int volumes, int snapshots, int64_t gigabytes)
 {
+    const struct mirror_record *record = mirror_get(call->mirror, TYPE, type_id);
+    if (record && TYPE_OF(record)->for_shares)
+        return cinder_share_quota_take(call, project, volumes, snapshots, gigabytes);
     const char            *type = cinder_type_name(call->mirror, type_id);
     const struct rest_need needs[] = {
         { "volumes", volumes }, { "snapshots", snapshots }, { "gigabytes", gigabytes },
@@ -279,6 +284,7 @@ static const struct mirror_kind kinds[CINDER_KINDS] = {
     [GROUP] = { "group/", &rs__cinder_group__descriptor, "project_id", NULL },
     [GROUP_SNAPSHOT] = { "group-snapshot/", &rs__cinder_group_snapshot__descriptor, "project_id", NULL },
     [LAZY_RESTORE] = { "lazy/", &rs__cinder_lazy_restore__descriptor, NULL, NULL },
+    [SHARE_NETWORK] = { "share-network/", &rs__share_network__descriptor, "project_id", NULL },
 };
 
 /* Resources with tables of their own. */
@@ -298,7 +304,7 @@ const struct rest_api cinder_api = {
     .name = "cinder", .type = "volume", .other_types = "volumev3 block-storage", .records = "cinder/", .path = "/v3", .major = 3, .newest = 68, .project_in_path = true,
     .strict_filters = 31, .like_filters = 34, .counted_lists = 45, .routes = routes, .route_count = REST_COUNT(routes),
     .more_routes = more_routes, .kinds = kinds, .kind_count = CINDER_KINDS, .quotas = quotas, .quota_count = REST_COUNT(quotas),
-    .used = used, .more_quotas = more_quotas, .discover = cinder_discover,
+    .used = used, .more_quotas = more_quotas, .discover = cinder_discover, .hides = cinder_is_of_share,
     .aliases = cinder_aliases, .privileges = privileges,
 };
 

@@ -97,6 +97,8 @@ int cinder_snapshot_create(struct rest_call *call)
     snapshot.name = rest_text(call, rest_has(call, "name") ? "name" : "display_name");
     snapshot.description = rest_text(call, "description");
     snapshot.size = volume->size;
+    snapshot.of_share = volume->share != NULL;
+    snapshot.freezes = snapshot.of_share && !call->inside;   /* A recovery point has taken its snapshot already. */
     snapshot.status = "creating";
     snapshot.progress = "0%";
     snapshot.job = RS__CINDER_JOB__CINDER_CREATE;

@@ -20,28 +20,38 @@ bool cinder_type_usable(const struct rest_call *call, const Rs__CinderType *type
     return type->is_public || call->admin;
 }
 
-const Rs__CinderType *cinder_type_default(struct rest_call *call, const char *project)
+const struct mirror_record *cinder_type_named(const struct mirror *mirror, const char *name, bool for_shares)
 {
-    const struct mirror_record *own = mirror_get(call->mirror, DEFAULT_TYPE, project);
-    const struct mirror_record *type = own ? mirror_get(call->mirror, TYPE, MIRROR_MESSAGE(own, Rs__CinderDefaultType)->type_id) : NULL;
+    MIRROR_EACH_BY(r, mirror, TYPE, "name", name)
+        if (TYPE_OF(r)->for_shares == for_shares)
+            return r;
+    return NULL;
+}
 
-    for (const struct mirror_record *r = call->mirror->first[TYPE]; r && type == NULL; r = r->after)
-        if (strcmp(TYPE_OF(r)->name, CINDER_DEFAULT_TYPE) == 0)
-            type = r;
+const Rs__CinderType *cinder_type_default(const struct mirror *mirror, const char *project, bool for_shares)
+{
+    const struct mirror_record *own = for_shares ? NULL : mirror_get(mirror, DEFAULT_TYPE, project);
+    const struct mirror_record *type = own ? mirror_get(mirror, TYPE, MIRROR_MESSAGE(own, Rs__CinderDefaultType)->type_id) : NULL;
+
+    if (type == NULL)
+        type = cinder_type_named(mirror, for_shares ? SHARE_DEFAULT_TYPE : CINDER_DEFAULT_TYPE, for_shares);
     return type ? TYPE_OF(type) : NULL;
 }
 
 const struct mirror_record *cinder_type_find(struct rest_call *call, const char *name)
 {
-    const Rs__CinderType       *standard = name[0] ? NULL : cinder_type_default(call, call->project);
+    bool                        for_shares = cinder_call_is_for_shares(call);
+    const Rs__CinderType       *standard = name[0] ? NULL : cinder_type_default(call->mirror, call->project, for_shares);
     const struct mirror_record *record = mirror_get(call->mirror, TYPE, standard ? standard->id : name);
 
-    for (const struct mirror_record *r = call->mirror->first[TYPE]; r && record == NULL && name[0]; r = r->after)
-        if (strcmp(TYPE_OF(r)->name, name) == 0)
-            record = r;
-    if (record && (standard || cinder_type_usable(call, TYPE_OF(record))))
+    if (record == NULL && name[0])
+        record = cinder_type_named(call->mirror, name, for_shares);
+    if (record && TYPE_OF(record)->for_shares == for_shares && (standard || cinder_type_usable(call, TYPE_OF(record))))
         return record;
-    rest_fail(call, 404, name[0] ? "Volume type %.255s could not be found." : "Default volume type can not be found.%s", name);
+    if (name[0])
+        rest_fail(call, 404, "%s type %.255s could not be found.", for_shares ? "Share" : "Volume", name);
+    else
+        rest_fail(call, 404, "Default %s type can not be found.", for_shares ? "share" : "volume");
     return NULL;
 }
 
@@ -148,13 +158,21 @@ const struct policy *cinder_type_place(const struct cinder *cinder, const Rs__Ci
     *ret_compress = false;
     if (compress)
         read_bool(compress, ret_compress);
-    for (size_t i = 0; i < type->n_extra_specs; i++) {
+    for (size_t i = 0; !type->for_shares && i < type->n_extra_specs; i++) {   /* The share service judges its own. */
         const char *name = type->extra_specs[i]->name, *value = type->extra_specs[i]->value;
         bool        names_policy = policy && is_backend_spec(name) && strcmp(value, policy) == 0;
         if (!names_policy && !pool_has(name, value))
             return NULL;
     }
     return cinder_policy_named(cinder, policy);
+}
+
+bool cinder_type_encrypts(const Rs__CinderType *type)
+{
+    const char *spec = type->for_shares ? rest_pair(type->extra_specs, type->n_extra_specs, SHARE_SPEC_ENCRYPTED) : NULL;
+    bool        yes = false;
+
+    return type->encryption || (spec && read_bool(spec, &yes) && yes);
 }
 
 bool cinder_type_multiattach(const Rs__CinderType *type)
@@ -174,9 +192,9 @@ void cinder_type_apply(struct rest_call *call, const struct mirror_record *recor
     txn_require_same(call->txn, record);
     volume->type_id = rest_str(call, type->id);
     /* No policy: the agent finds no place for it. */
-    volume->policy = rest_str(call, cinder_stored_policy(call->arena, policy ? policy->name : "", type->encryption != NULL));
+    volume->policy = rest_str(call, cinder_stored_policy(call->arena, policy ? policy->name : "", cinder_type_encrypts(type)));
     volume->compress = policy && compress;
-    volume->multiattach = cinder_type_multiattach(type);
+    volume->multiattach = !type->for_shares && cinder_type_multiattach(type);
 }
 
 int cinder_type_check_specs(struct rest_call *call, const Rs__CinderType *type, const json_t *specs)

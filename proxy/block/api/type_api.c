@@ -86,15 +86,16 @@ int cinder_type_show(struct rest_call *call)
 /* By id only: for changes. */
 static Rs__CinderType *type_copy(struct rest_call *call, const struct mirror_record **ret_record)
 {
-    *ret_record = rest_find(call, TYPE, call->param[0], "Volume type");
+    *ret_record = rest_find(call, TYPE, call->param[0], cinder_call_is_for_shares(call) ? "Share type" : "Volume type");
     return *ret_record ? rest_copy(call, *ret_record) : NULL;
 }
 
 static int take_name(struct rest_call *call, const Rs__CinderType *type)
 {
-    for (const struct mirror_record *r = call->mirror->first[TYPE]; r; r = r->after)
-        if (strcmp(TYPE_OF(r)->name, type->name) == 0 && strcmp(TYPE_OF(r)->id, type->id) != 0)
-            return rest_fail(call, 409, "Volume Type %s already exists.", type->name);
+    const struct mirror_record *named = cinder_type_named(call->mirror, type->name, type->for_shares);
+
+    if (named && strcmp(TYPE_OF(named)->id, type->id) != 0)
+        return rest_fail(call, 409, "%s Type %s already exists.", type->for_shares ? "Share" : "Volume", type->name);
     rest_gate(call, TYPES_GATE);
     return 0;
 }
@@ -108,6 +109,7 @@ int cinder_type_create(struct rest_call *call)
     type.name = rest_text(call, "name");
     type.description = rest_text(call, "description");
     type.is_public = rest_bool(call, "os-volume-type-access:is_public", true);
+    type.for_shares = cinder_call_is_for_shares(call);
     type.created_at = rest_now_us(call);
     if (take_name(call, &type) || cinder_type_check_specs(call, &type, json_object_get(call->body, "extra_specs")) ||
         rest_pairs_merge(call, (struct rest_pairs) { 0 }, json_object_get(call->body, "extra_specs"), &specs))
@@ -155,7 +157,7 @@ int cinder_type_delete(struct rest_call *call)
 {
     const struct mirror_record *record;
     Rs__CinderType             *type = type_copy(call, &record);
-    const Rs__CinderType       *standard = type ? cinder_type_default(call, "") : NULL;
+    const Rs__CinderType       *standard = type ? cinder_type_default(call->mirror, "", type->for_shares) : NULL;
 
     if (type == NULL)
         return call->status;
@@ -163,9 +165,10 @@ int cinder_type_delete(struct rest_call *call)
     for (const struct mirror_record *r = call->mirror->first[DEFAULT_TYPE]; r && !kept; r = r->after)
         kept = strcmp(MIRROR_MESSAGE(r, Rs__CinderDefaultType)->type_id, type->id) == 0;
     if (kept)
-        return rest_fail(call, 400, "The volume type %s is a default volume type and cannot be deleted.", type->id);
+        return rest_fail(call, 400, type->for_shares ? "The share type %s is the default and cannot be deleted."
+                                                     : "The volume type %s is a default volume type and cannot be deleted.", type->id);
     if (cinder_type_in_use(call->mirror, type->id))
-        return rest_fail(call, 400, "Target volume type is still in use.");
+        return rest_fail(call, 400, "Target %s type is still in use.", type->for_shares ? "share" : "volume");
     txn_replace(call->txn, record, NULL);
     return 0;
 }

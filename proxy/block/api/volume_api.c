@@ -143,6 +143,8 @@ int cinder_volume_summary(struct rest_call *call)
     all &= call->admin;
     for (r = all ? call->mirror->first[VOLUME] : mirror_owned(call->mirror, VOLUME, call->project, NULL); r;
          r = all ? r->after : mirror_owned(call->mirror, VOLUME, call->project, r)) {
+        if (rest_hides(call, r))
+            continue;
         count++;
         size += VOLUME_OF(r)->size;
         add_metadata(metadata, VOLUME_OF(r));
@@ -210,7 +212,7 @@ static int read_source(struct rest_call *call, struct source *ret)
 
 static int read_size(struct rest_call *call, const struct source *source, int64_t *ret)
 {
-    int64_t limit = rest_limit(call, call->project, "per_volume_gigabytes");
+    int64_t limit = source->volume && source->volume->share ? -1 : rest_limit(call, call->project, "per_volume_gigabytes");
 
     *ret = rest_number(call, "size", source->size);
     if (*ret <= 0)
@@ -225,21 +227,13 @@ static int read_size(struct rest_call *call, const struct source *source, int64_
     return 0;
 }
 
-static bool type_exists(const struct mirror *mirror, const char *name)
-{
-    for (const struct mirror_record *r = mirror->first[TYPE]; r; r = r->after)
-        if (strcmp(TYPE_OF(r)->name, name) == 0)
-            return true;
-    return false;
-}
-
 /* A clone shares its source's data, so it is stored as that is. */
 static int choose_type(struct rest_call *call, const struct source *source, Rs__CinderVolume *volume)
 {
     const char                 *hint = source->image ? rest_pair(source->image_metadata.pair, source->image_metadata.count, "cinder_img_volume_type") : NULL;
     const char                 *wanted = rest_text(call, "volume_type");
 
-    if (wanted[0] == '\0' && hint && type_exists(call->mirror, hint))
+    if (wanted[0] == '\0' && hint && cinder_type_named(call->mirror, hint, false))
         wanted = hint;
     const struct mirror_record *record = wanted[0] || !source->type_id ? cinder_type_find(call, wanted) : mirror_get(call->mirror, TYPE, source->type_id);
     const struct cinder        *cinder = cinder_of(call);
@@ -253,13 +247,17 @@ static int choose_type(struct rest_call *call, const struct source *source, Rs__
             return rest_fail(call, 400, "Invalid input received: Invalid volume_type provided: %s (requested type is not compatible; either "
                              "match source volume, or omit type argument).", TYPE_OF(record)->id);
     }
-    if (source->type_id && source->encrypted != (TYPE_OF(record)->encryption != NULL))
+    if (source->type_id && source->encrypted != cinder_type_encrypts(TYPE_OF(record)))
         return rest_fail(call, 400, "Invalid input received: Invalid volume_type provided: %s (a clone is encrypted exactly if its source is).",
                          TYPE_OF(record)->id);
     cinder_type_apply(call, record, volume);
     if (source->volume)
         volume->policy = rest_str(call, source->volume->policy);
-    return 0;
+    /* A host's kernel mounts a share, so a share has nothing but zeros, or what another share had. */
+    const Rs__ShareSettings *parent = source->volume ? source->volume->share : NULL;
+    if (source->what && TYPE_OF(record)->for_shares != (parent != NULL))
+        return rest_fail(call, 400, "Invalid input received: only a share can be made of a share, and of nothing else.");
+    return TYPE_OF(record)->for_shares ? cinder_share_begin(call, volume, parent ? parent->network_id : "", !parent) : 0;
 }
 
 static int refuse_unbuilt(struct rest_call *call)
@@ -336,7 +334,7 @@ int cinder_volume_create(struct rest_call *call)
 
 Rs__CinderVolume *cinder_volume_copy(struct rest_call *call, const struct mirror_record **ret_record)
 {
-    *ret_record = rest_find(call, VOLUME, call->param[0], "Volume");
+    *ret_record = rest_find(call, VOLUME, call->param[0], cinder_call_is_for_shares(call) ? "Share" : "Volume");
     return *ret_record ? rest_copy(call, *ret_record) : NULL;
 }
 

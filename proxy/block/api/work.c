@@ -131,7 +131,7 @@ WAITS void cinder_reclaim(struct cinder *cinder, const struct disk_id *disk)
 
     uuid_text(disk->bytes, id);
     const struct mirror_record *record = mirror_get(&cinder->rest.mirror, VOLUME, id);
-    if (record == NULL || VOLUME_OF(record)->n_attachments > 0)
+    if (record == NULL || VOLUME_OF(record)->n_attachments > 0 || (VOLUME_OF(record)->share && VOLUME_OF(record)->share->served))
         return;
     /* If this fails, so does the job's own call, which then is tried again. */
     (void)disk_reclaim(cinder->options.disks, disk, env_now(cinder->options.env) + CINDER_JOB_MS * NS_PER_MS, &(struct error) { 0 });
@@ -353,7 +353,7 @@ static const char *name_job(Rs__CinderJob job)
 
 static void log_volume_done(const Rs__CinderVolume *v, const char *verb)
 {
-    log_event(LOG_EVENT(LOG_INFO, "volume.done", .kind = "volume", .id = v->id, .name = v->name, .verb = verb, .project = v->project_id));
+    log_event(LOG_EVENT(LOG_INFO, "volume.done", .kind = v->share ? "share" : "volume", .id = v->id, .name = v->name, .verb = verb, .project = v->project_id));
 }
 
 WAITS static int run_job(struct cinder *cinder, enum lane lane, const char *key, uint32_t tries, struct arena *arena, struct error *err)
@@ -378,7 +378,7 @@ WAITS static int run_job(struct cinder *cinder, enum lane lane, const char *key,
         progress_begin(cinder->options.env, v->job == RS__CINDER_JOB__CINDER_RETYPE ? "migration" : "copy", "volume %s", v->id);
     else
         progress_begin(cinder->options.env, v->job == RS__CINDER_JOB__CINDER_DELETE ? "deletion" : "preparation", "volume %s", v->id);
-    if (lane_of(v) != lane)   /* Its job changed while it was queued. */
+    if (lane_of(v) != lane || cinder_share_holds_up(v))   /* Its job changed while it was queued. */
         return 0;
     task_charge_volume(cinder->options.env, v->project_id, v->id);
     if (v->job == RS__CINDER_JOB__CINDER_DELETE)
@@ -395,7 +395,7 @@ WAITS static int run_job(struct cinder *cinder, enum lane lane, const char *key,
     if (rc && (rc == -ECANCELED || rc == -EAGAIN || (cinder_may_pass(rc) && tries < (rc == -EBUSY ? CINDER_BUSY_TRIES : CINDER_TRIES_MAX))))
         return rc;
     if (rc)
-        log_event_with(LOG_EVENT(LOG_WARN, "volume.failed", .kind = "volume", .id = v->id, .name = v->name, .verb = name_job(v->job),
+        log_event_with(LOG_EVENT(LOG_WARN, "volume.failed", .kind = v->share ? "share" : "volume", .id = v->id, .name = v->name, .verb = name_job(v->job),
                                  .project = v->project_id, .failed = true, .why = err->text),
                        "job=%d error=%s", (int)v->job, error_name(rc));
     if (rc && !lacking && v->job == RS__CINDER_JOB__CINDER_RETYPE && cinder_retype_work(cinder, v, true, err))
@@ -445,7 +445,7 @@ static bool copy_wants(void *ctx, const struct mirror_record *record)
 
 static bool volume_wants(void *ctx, const struct mirror_record *record)
 {
-    return lane_of(VOLUME_OF(record)) == LANE_QUICK && !lazy_job_waits(ctx, record);
+    return lane_of(VOLUME_OF(record)) == LANE_QUICK && !lazy_job_waits(ctx, record) && !cinder_share_holds_up(VOLUME_OF(record));
 }
 
 /* --- Snapshots. --- */
@@ -469,7 +469,7 @@ WAITS static int make_snapshot(void *ctx, const char *key, uint32_t tries, struc
     rc = lazy_check_job(cinder, record, err);
     if (creates && rc == 0) {
         cinder_reclaim(cinder, &volume);
-        rc = disk_snapshot(cinder->options.disks, &volume, &id, 1, deadline, err);
+        rc = s->freezes ? cinder_share_snapshot(cinder, s->volume_id, &id, NULL, err) : disk_snapshot(cinder->options.disks, &volume, &id, 1, deadline, err);
     } else if (!creates) {
         task_set_job(FLOW_JOB_GARBAGE_COLLECTION, FLOW_BULK);
         rc = disk_snapshot_delete(cinder->options.disks, &volume, &id, deadline, err);

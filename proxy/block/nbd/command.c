@@ -232,6 +232,8 @@ WAITS static int run_status(struct nbd_request *r, struct error *err)
 
 /* --- One request. --- */
 
+enum { SHARE_RETRY_MS = 1000 };
+
 static const struct command {
     WAITS int (*run)(struct nbd_request *r, struct error *err);
     bool              limited, write;
@@ -264,7 +266,10 @@ void nbd_request_run(void *request)
         nbd_note_failure(r->connection->server, rc);
     bool asks_again = r->connection->server->stopping || r->connection->client.guest || r->connection->client.way == NBD_BY_HOST;
     /* Fenced by this server's successor, or by a detour that was given up: the next handshake decides whose disk it is. */
-    if (rc == -ECANCELED || (rc == -E_FENCED && asks_again))
+    bool may_pass = r->connection->of_share && rc && rc != -ECANCELED && rc != -E_FENCED && rc != -E_CORRUPT && rc != -EINVAL;
+    if (may_pass)
+        task_sleep(SHARE_RETRY_MS * NS_PER_MS);
+    if (rc == -ECANCELED || (rc == -E_FENCED && asks_again) || may_pass)
         r->silent = true;
     else if (rc != 0)
         nbd_reply_error(r, nbd_error_of(rc));

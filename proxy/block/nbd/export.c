@@ -133,7 +133,8 @@ WAITS static int open_export(struct nbd_connection *c, const struct nbd_export *
     int rc = open_disk(c, export, deadline, &disk, err);
     if (rc != 0)
         return rc;
-    ret_found->size = disk_size(disk);
+    ret_found->size = export->of_share ? DISK_SIZE_MAX : disk_size(disk);
+    c->of_share = export->of_share;
     if (nbd_handshake_opens(&c->shake)) {
         rc = check_contexts(c, disk, err);
         if (rc == 0)

@@ -31,6 +31,9 @@ struct nbd_export {
     /* The client's turn has not come yet (a guest that is just migrating here): the disk is taken from who has it with the first request
      * that needs it, not before. */
     bool              late;
+    /* A host's kernel mounts it, and would give up at an error or at another size. So a request that fails for now ends the connection
+     * instead, and the relay repeats it. The client is told the largest size that a disk can have, and so sees the disk grow. */
+    bool              of_share;
     struct nbd_limits limits;
 };
 /* Behind the id in an export's name, before a credential. Logs end the name there. */

@@ -109,6 +109,7 @@ struct nbd_connection {
     struct waitq           room;       /* Until there are less. */
     struct nbd_request    *done, *done_last;   /* To be answered. */
     struct waitq           work;       /* The writer, until there is one. */
+    bool                   of_share;   /* As its export. */
     bool                   broken;     /* Nothing more can be sent. */
     bool                   leaving;    /* It counts in shared->leaving. */
     bool                   gone;       /* The client left without a word: what has not begun shall not begin. */

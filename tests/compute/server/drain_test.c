@@ -87,7 +87,7 @@ static struct nova *host_nova(uint32_t n)
 
 static void leave(uint32_t n)
 {
-    for (int s = 0; nova_host_leave(host_nova(n)); s++) {
+    for (int s = 0; nova_host_leave(host_nova(n), 0); s++) {
         assert_in_range(s, 0, 60);
         pass(1);
     }
@@ -112,8 +112,8 @@ static void leave__moves_running_servers_and_ends_with_the_next_start(void)
 
 static void leave__gives_up_when_all_hosts_leave(void)
 {
-    nova_host_leave(host_nova(2));
-    nova_host_leave(host_nova(3));
+    nova_host_leave(host_nova(2), 0);
+    nova_host_leave(host_nova(3), 0);
     pass(2);
     leave(1);
     assert_int_equal(node_of(SERVER_ID(1)), 1);
@@ -122,7 +122,7 @@ static void leave__gives_up_when_all_hosts_leave(void)
 static void leave__gives_up_when_the_others_go_off_during_a_migration(void)
 {
     fake.slow = true;
-    nova_host_leave(host_nova(1));
+    nova_host_leave(host_nova(1), 0);
     pass(4);
     assert_int_equal(server(SERVER_ID(1))->job, RS__NOVA_JOB__NOVA_MIGRATE_LIVE);
     isolate(1);
