@@ -4,6 +4,8 @@
 
 #define NETWORK_RECORD_OF(record) MIRROR_MESSAGE(record, Rs__ShareNetwork)
 
+enum { VERSION_SUBNETS = 51, VERSION_STATUS = 63, VERSION_ALLOCATIONS = 70 };
+
 static const struct rest_field fields[] = {
     {.name = "id", REST_TEXT, REST_BRIEF | REST_SORT},
     {.name = "name", REST_TEXT, REST_NULL | REST_BRIEF | REST_FILTER | REST_SORT},
@@ -21,14 +23,40 @@ static const struct rest_field fields[] = {
     {.name = "mtu", REST_NUMBER, 0, .since = 20},
 };
 
+/* A share network has one subnet, for all availability zones, which has the share network's ID. */
+static json_t *subnet_json(struct rest_call *call, const Rs__ShareNetwork *network)
+{
+    json_t *object = rest_show(call, fields, REST_COUNT(fields), &network->base, false);
+
+    json_object_update_new(object, json_pack("{s:n, s:s, s:O}", "availability_zone", "share_network_id", network->id,
+                                             "share_network_name", json_object_get(object, "name")));
+    json_object_del(object, "name");
+    json_object_del(object, "description");
+    json_object_del(object, "project_id");
+    return object;
+}
+
+static json_t *network_json(struct rest_call *call, const Rs__ShareNetwork *network, bool brief)
+{
+    json_t *object = rest_show(call, fields, REST_COUNT(fields), &network->base, brief);
+
+    if (!brief && call->version >= VERSION_SUBNETS)
+        json_object_set_new(object, "share_network_subnets", json_pack("[o]", subnet_json(call, network)));
+    if (!brief && call->version >= VERSION_STATUS)
+        json_object_update_new(object, json_pack("{s:s, s:b}", "status", "active", "security_service_update_support", false));
+    if (!brief && call->version >= VERSION_ALLOCATIONS)
+        json_object_set_new(object, "network_allocation_update_support", json_false());
+    return object;
+}
+
 static int answer_network(struct rest_call *call, const Rs__ShareNetwork *network)
 {
-    return rest_answer_one(call, "share_network", rest_show(call, fields, REST_COUNT(fields), &network->base, false));
+    return rest_answer_one(call, "share_network", network_json(call, network, false));
 }
 
 static json_t *show_listed(struct rest_call *call, const ProtobufCMessage *record)
 {
-    return rest_show(call, fields, REST_COUNT(fields), record, !cinder_wants_detail(call));
+    return network_json(call, (const Rs__ShareNetwork *)record, !cinder_wants_detail(call));
 }
 
 static int list(struct rest_call *call)
@@ -48,6 +76,40 @@ static int show(struct rest_call *call)
     const struct mirror_record *record = rest_find(call, SHARE_NETWORK, call->param[0], "Share network");
 
     return record ? answer_network(call, NETWORK_RECORD_OF(record)) : call->status;
+}
+
+static int show_subnets(struct rest_call *call)
+{
+    const struct mirror_record *record = rest_find(call, SHARE_NETWORK, call->param[0], "Share network");
+
+    if (record == NULL)
+        return call->status;
+    return rest_answer_one(call, "share_network_subnets", json_pack("[o]", subnet_json(call, NETWORK_RECORD_OF(record))));
+}
+
+static int show_subnet(struct rest_call *call)
+{
+    const struct mirror_record *record = rest_find(call, SHARE_NETWORK, call->param[0], "Share network");
+
+    if (record == NULL)
+        return call->status;
+    if (!share_text_is(call->param[0], call->param[1]))
+        return rest_fail(call, 404, "Share network subnet %.64s could not be found.", call->param[1]);
+    return rest_answer_one(call, "share_network_subnet", subnet_json(call, NETWORK_RECORD_OF(record)));
+}
+
+static int refuse_subnets(struct rest_call *call)
+{
+    if (rest_find(call, SHARE_NETWORK, call->param[0], "Share network") == NULL)
+        return call->status;
+    return rest_fail(call, 400, "Adding and deleting subnets is not supported. A share network has one, for all availability zones.");
+}
+
+static int refuse_action(struct rest_call *call)
+{
+    if (rest_find(call, SHARE_NETWORK, call->param[0], "Share network") == NULL)
+        return call->status;
+    return rest_fail(call, 400, "Security services and the other actions of share networks are not supported.");
 }
 
 static int fill(struct rest_call *call, Rs__ShareNetwork *network)
@@ -128,5 +190,11 @@ static const struct rest_route routes[] = {
     {"share_network:show", "GET", "/share-networks/{id}", POLICY_READER, show, .status = 200},
     {"share_network:update", "PUT", "/share-networks/{id}", POLICY_MEMBER, update, 200, "share_network", &body, 0, 0},
     {"share_network:delete", "DELETE", "/share-networks/{id}", POLICY_MEMBER, delete, .status = 202},
+    {"share_network:update", "POST", "/share-networks/{id}/action", POLICY_MEMBER, refuse_action, .status = 202},
+    {"share_network_subnet:index", "GET", "/share-networks/{id}/subnets", POLICY_READER, show_subnets, .since = VERSION_SUBNETS},
+    {"share_network_subnet:show", "GET", "/share-networks/{id}/subnets/{subnet}", POLICY_READER, show_subnet, .since = VERSION_SUBNETS},
+    {"share_network_subnet:create", "POST", "/share-networks/{id}/subnets", POLICY_MEMBER, refuse_subnets, .since = VERSION_SUBNETS},
+    {"share_network_subnet:delete", "DELETE", "/share-networks/{id}/subnets/{subnet}", POLICY_MEMBER, refuse_subnets,
+     .since = VERSION_SUBNETS},
 };
 const struct rest_routes share_network_routes = {routes, REST_COUNT(routes)};

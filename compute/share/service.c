@@ -151,8 +151,11 @@ static int list_zones(struct rest_call *call)
 static int list_messages(struct rest_call *call)
 {
     struct slice wanted = http_query(call->rq, "resource_id");
-    json_t *messages = json_array();
+    json_t *messages = NULL;
 
+    if (http_query(call->rq, "created_since").size || http_query(call->rq, "created_before").size)
+        return rest_fail(call, 400, "The filters created_since and created_before are not supported.");
+    messages = json_array();
     for (const struct mirror_record *r = NULL; (r = mirror_owned(call->mirror, VOLUME, call->project, r));) {
         const Rs__CinderVolume *v = VOLUME_OF(r);
 
@@ -223,7 +226,7 @@ const struct rest_api manila_api = {
     .path = "/v2",
     .old_header = "X-OpenStack-Manila-API-Version",
     .major = 2,
-    .newest = 50,
+    .newest = 72, /* Debian 12's client asks for this one without looking. */
     .project_in_path = true,
     .like_filters = 36,
     .counted_lists = 42,

@@ -201,6 +201,11 @@ static int refuse_action(struct rest_call *call)
     return find_share(call) ? rest_fail(call, 400, "%s is not supported.", call->route->member) : call->status;
 }
 
+static int refuse_soft_delete(struct rest_call *call)
+{
+    return rest_fail(call, 400, "%s is not supported. A deleted share goes to the cloud's recycle bin.", call->route->member);
+}
+
 /* --- Export locations. --- */
 
 static int list_locations(struct rest_call *call)
@@ -262,6 +267,8 @@ static const struct rest_route routes[] = {
     SHARE_ACTION("share:shrink", POLICY_MEMBER, refuse_action, 202, "shrink", &any_body),
     SHARE_ACTION("share:unmanage", POLICY_ADMIN, refuse_action, 202, "unmanage", &any_body),
     SHARE_ACTION("share:reset_status", POLICY_ADMIN, refuse_action, 202, "reset_status", &any_body),
+    {"share:soft_delete", "POST", "/shares/{id}/action", POLICY_MEMBER, refuse_soft_delete, 202, "soft_delete", &any_body, 69, 0},
+    {"share:restore", "POST", "/shares/{id}/action", POLICY_MEMBER, refuse_soft_delete, 202, "restore", &any_body, 69, 0},
     {"share:revert_to_snapshot", "POST", "/shares/{id}/action", POLICY_MEMBER, revert, 202, "revert", &revert_body, 27, 0},
     {"share_export_location:index", "GET", "/shares/{id}/export_locations", POLICY_READER, list_locations, .since = 9},
     {"share_export_location:show", "GET", "/shares/{id}/export_locations/{location}", POLICY_READER, show_location, .since = 9},

@@ -36,8 +36,8 @@ static bool is_met(const char *name, const char *value)
         name += strlen("capabilities:");
     else if (strncmp(name, "ringstack:", strlen("ringstack:")) == 0)
         return rest_is_word("ringstack:storage_policy ringstack:compression " SHARE_SPEC_ENCRYPTED, slice_str(name));
-    else if (strchr(name, ':')) /* It is for another driver. */
-        return true;
+    else if (strchr(name, ':')) /* It is for another driver, unless it limits sizes. */
+        return strncmp(name, "provisioning:", strlen("provisioning:")) != 0;
     if (rest_is_word(SPEC_SERVERS " " CAPABILITIES " ipv4_support ipv6_support thin_provisioning", slice_str(name)))
         return true;
     if (share_text_is(name, "storage_protocol"))

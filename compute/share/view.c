@@ -3,7 +3,7 @@
 #include "compute/share/private.h"
 #include "proxy/block/api/private.h"
 
-enum { VERSION_LOCATIONS_APART = 9, VERSION_TYPE_ID = 6 };
+enum { VERSION_LOCATIONS_APART = 9, VERSION_TYPE_ID = 6, VERSION_PROGRESS = 54, VERSION_SOFT_DELETE = 69 };
 
 const char *share_status(const Rs__CinderVolume *v)
 {
@@ -91,7 +91,7 @@ static const struct rest_field fields[] = {
     {.name = "created_at", REST_TIME, REST_SORT},
     {.name = "updated_at", REST_TIME, REST_HIDDEN | REST_SORT},
     {.name = "project_id", REST_TEXT, REST_FILTER | REST_SORT},
-    {.name = "user_id", REST_TEXT, REST_SORT, .since = 16},
+    {.name = "user_id", REST_TEXT, REST_FILTER | REST_SORT, .since = 16},
     {.name = "snapshot_id", REST_TEXT, REST_NULL | REST_FILTER | REST_SORT},
     {.name = "metadata", REST_PAIRS, REST_FILTER},
     {.name = "share_type_id", REST_TEXT, REST_HIDDEN | REST_FILTER | REST_SORT, .at = "type_id"},
@@ -154,6 +154,10 @@ json_t *share_json(struct rest_call *call, const Rs__CinderVolume *v, bool brief
         json_object_set_new(object, "share_type_name", json_string(type));
     if (call->version >= 10)
         json_object_set_new(object, "access_rules_status", json_string(rules_status(call, v->share)));
+    if (call->version >= VERSION_PROGRESS)
+        json_object_set_new(object, "progress", json_string(share_text_is(share_status(v), "creating") ? "0%" : "100%"));
+    if (call->version >= VERSION_SOFT_DELETE)
+        json_object_update_new(object, json_pack("{s:b, s:n}", "is_soft_deleted", false, "scheduled_to_be_deleted_at"));
     if (call->admin)
         json_object_set_new(object, "host", json_string(share_host(manila_of(call), v->id)));
     json_object_set_new(object, "encrypted", json_boolean(cinder_volume_encrypted(v)));
@@ -189,7 +193,10 @@ static bool has_location(struct rest_call *call, const Rs__CinderVolume *v)
 static bool is_listed(struct rest_call *call, const ProtobufCMessage *record)
 {
     const Rs__CinderVolume *v = (const Rs__CinderVolume *)record;
+    bool wants_deleted = false;
 
+    if (rest_bool_parse(http_query(call->rq, "is_soft_deleted"), &wants_deleted) && wants_deleted)
+        return false;
     return is_asked(call, "status", share_status(v)) && is_asked(call, "share_network_id", v->share->share_network_id) &&
            is_asked(call, "host", call->admin ? share_host(manila_of(call), v->id) : "") &&
            is_asked(call, "share_group_id", "") && is_asked(call, "share_server_id", "") && has_location(call, v);
@@ -211,7 +218,7 @@ int share_list(struct rest_call *call)
         .listed = is_listed,
         .show = show,
         .ignored = "status share_network_id host share_group_id share_server_id export_location_id "
-                   "export_location_path is_public"};
+                   "export_location_path is_public is_soft_deleted"};
 
     if (http_query(call->rq, "extra_specs").size)
         return rest_fail(call, 400, "The filter extra_specs is not supported. Use share_type_id.");

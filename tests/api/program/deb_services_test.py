@@ -10,11 +10,13 @@ from pathlib import Path
 from testkit.cloud import TOP, Report, check, until
 
 report = Report()
-ALL = {'etcd', 'haproxy', 'strongswan'}
+NFS = {'nfs-ganesha', 'rpcbind', 'rpcbind.socket'}
+ALL = {'etcd', 'haproxy', 'strongswan'} | NFS
 FILES = {'run/systemd/system/x': '', 'usr/bin/etcd': '', 'usr/sbin/haproxy': '', 'usr/sbin/charon-systemd': '',
          'etc/default/etcd': '## etcd(1) daemon options\n\n  # ETCD_NAME="hostname"\n', 'bin/dpkg': '#!/bin/sh\n',
          'bin/systemctl': '#!/bin/sh\n[ "$2" != disable ] || echo "${4%.service}" >>"$DPKG_ROOT/disabled"\n',
-         'disabled': ''}
+         'usr/bin/ganesha.nfsd': '', 'etc/ganesha/ganesha.conf': '#EXPORT\n#{\n',
+         'bin/rpcinfo': '#!/bin/sh\necho "   program vers proto"; echo "    100000    4   tcp"\n', 'disabled': ''}
 
 
 def disabled(files=None):
@@ -48,6 +50,10 @@ def with_etcd():
                                     ('strongswan', 'etc/swanctl/conf.d/office.conf', ''),
                                     ('strongswan', 'etc/systemd/system/strongswan.service', '')):
             check(disabled({name: text}) == ALL - {service}, name)
+        check(disabled({'etc/ganesha/ganesha.conf': 'EXPORT {\n'}) == ALL - NFS)
+        for name, text in (('etc/fstab', 'nas:/ /srv nfs defaults 0 0\n'), ('bin/rpcinfo', '#!/bin/sh\nexit 1\n'),
+                           ('bin/rpcinfo', '#!/bin/sh\necho "    100003    3   tcp"\n')):
+            check(disabled({name: text}) == ALL - {'rpcbind', 'rpcbind.socket'}, text)
         linked = {'srv/haproxy.cfg': 'frontend web\n', 'etc/haproxy/haproxy.cfg': Path('srv/haproxy.cfg')}
         check(disabled(linked) == ALL - {'haproxy'})
     with report.test('an etcd without configuration stays if it ever had a key'):

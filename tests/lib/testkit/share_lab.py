@@ -26,7 +26,7 @@ class Manila:
     def __init__(self, root, token):
         self.root, self.token, self.refusal = root, token, ''
 
-    def __call__(self, path, method='GET', body=None, version='2.50'):
+    def __call__(self, path, method='GET', body=None, version='2.72'):
         """The answer; of a refusal, its status."""
         try:
             with request(f'{self.root}/{path}', method, body, self.token, {'X-OpenStack-Manila-API-Version': version}) as answer:

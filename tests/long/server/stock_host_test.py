@@ -63,9 +63,9 @@ class Drill:
         self.host.run('systemctl daemon-reload; mount -a')
 
     def debian_daemons(self) -> None:
-        """Debian's own etcd, HAProxy and strongSwan are stopped and disabled"""
-        states = self.host.run('systemctl show --value -p ActiveState -p UnitFileState etcd haproxy strongswan')
-        check(states.split() == ['inactive', 'disabled'] * 3, states)
+        """Debian's own etcd, HAProxy, Ganesha and strongSwan are stopped and disabled"""
+        states = self.host.run('systemctl show --value -p ActiveState -p UnitFileState etcd haproxy strongswan nfs-ganesha')
+        check(states.split() == ['inactive', 'disabled'] * 4, states)
 
     def await_starts(self, count: int) -> None:
         self.host.wait(f'[ $(journalctl -b -u ringstack -o cat | grep -c "^ringstack: ready") -ge {count} ]')
