@@ -62,7 +62,7 @@ def test_make_targets():
 def test_openstack_commands():
     app = SimpleNamespace(client_manager=SimpleNamespace(is_network_endpoint_enabled=lambda: True))
     manager = CommandManager('openstack.common')
-    for group in ('identity.v3', 'image.v2', 'volume.v3', 'network.v2', 'compute.v2', 'object_store.v1'):
+    for group in ('identity.v3', 'image.v2', 'volume.v3', 'network.v2', 'compute.v2', 'object_store.v1', 'share.v2'):
         manager.add_command_group('openstack.' + group)
     for arguments in invocations('openstack'):
         while arguments[0].startswith('--os-'):

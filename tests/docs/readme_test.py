@@ -39,6 +39,9 @@ def follow_the_pages(report, terminal):
     with report.test('quickstart: first object, first volume'):
         output = terminal.run(commands(QUICKSTART, 'First object') + commands(QUICKSTART, 'First volume'))
         check(all(text in output for text in ('hello, ring', '"hello.txt"', 'read 1048576/1048576')), output)
+    with report.test('quickstart: first share'):
+        output = terminal.run(commands(QUICKSTART, 'First share'))
+        check(re.search(r'^mount -t nfs4 [\d.]+:/ /mnt$', output, re.M), output)
 
 
 def boot_debian(report, terminal):
