@@ -255,6 +255,7 @@ def quotas(site):
     services = [
         ('compute', 'cores', lambda: api.get('compute', '/os-quota-sets/' + project)['quota_set']['cores']),
         ('volume', 'gigabytes', lambda: api.get('volume', '/os-quota-sets/' + project)['quota_set']['gigabytes']),
+        ('share', 'gigabytes', lambda: api.get('share', '/quota-sets/' + project)['quota_set']['gigabytes']),
         ('network', 'router', lambda: api.get('network', '/quotas/' + project)['quota']['router']),
         ('load-balancer', 'pool', lambda: api.get('load-balancer', '/v2/lbaas/quotas/' + project)['quota']['pool']),
         ('object-store', 'gib', objects),

@@ -12,8 +12,8 @@ from testkit.keystone import password_auth
 
 RECORDS = os.path.join(TOP, 'build/web-records')
 ROOTS = {'identity': '/api/identity/v3', 'image': '/api/image/v2', 'volume': '/api/volume/v3',
-         'network': '/api/network/v2.0', 'compute': '/api/compute/v2.1'}
-VERSIONS = {'volume': 'volume 3.67', 'compute': 'compute 2.79'}
+         'share': '/api/volume/share/v2', 'network': '/api/network/v2.0', 'compute': '/api/compute/v2.1'}
+VERSIONS = {'volume': 'volume 3.67', 'compute': 'compute 2.79', 'share': 'shared-file-system 2.72'}
 ROLES = ('admin', 'member', 'reader')
 
 

@@ -50,7 +50,7 @@ class Things:
         self.site, self.api, self.service, self.path, self.key = site, site.api, service, path, key
 
     def all(self, query=''):
-        detail = '/detail' if self.service in ('volume', 'compute') else ''
+        detail = '/detail' if self.service in ('volume', 'compute', 'share') else ''
         answer = self.api.get(self.service, self.path + detail + query)
         return next(value for name, value in answer.items() if isinstance(value, list) and 'links' not in name)
 

@@ -141,6 +141,43 @@ def volumes(site):
     all_volumes.goes(volume)
 
 
+def shares(site):
+    browser, name = site.browser, awkward('files')
+    all_shares, snapshots = Things(site, 'share', '/shares', 'share'), Things(site, 'share', '/snapshots', 'snapshot')
+    browser.open('shares')
+    browser.press('@shares.create')
+    browser.fill(name='first', size=1001)
+    browser.refused('Share space')
+    create(browser, '@shares.create', name='first', size=1)
+    share = all_shares.becomes('first', status='available')
+    browser.sees(share['mount_command'])
+
+    def rules():
+        return [(r['access_to'], r['access_level']) for r in site.api.get('share', '/share-access-rules?share_id=' + share['id'])['access_list']]
+    create(browser, '@shares.allow', clients=' 10.0.0.0/24 ', level='Read only')
+    check(rules() == [('10.0.0.0/24', 'ro')])
+    browser.audit('shares')
+    remove(browser, '10.0.0.0/24', '@shares.deny')
+    site.until('the rule goes', lambda: not rules())
+    browser.open('shares')
+    do(browser, 'first', '@shares.rename', name=name)
+    do(browser, name, '@shares.snapshot', name='monday')
+    snapshots.becomes('monday', status='available')
+    browser.open('shares/' + share['id'])
+    do(browser, 'monday', '@shares.revert')
+    all_shares.becomes(name, status='available')
+    do(browser, 'monday', '@shares.copy', name='copy')
+    browser.sees(all_shares.becomes('copy', status='available')['mount_command'])
+    browser.open('shares/' + share['id'])
+    remove(browser, 'monday', '@shares.deleteSnapshot')
+    browser.open('shares')
+    do(browser, name, '@shares.extend', size=2)
+    all_shares.becomes(name, status='available', size=2)
+    for doomed in name, 'copy':
+        remove(browser, doomed, '@shares.delete')
+        site.until('the share goes', lambda doomed=doomed: not all_shares.named(doomed))
+
+
 def backups(site):
     browser, name, full = site.browser, awkward('data'), awkward('full')
     all_volumes, all_backups = cinder(site, 'volume'), cinder(site, 'backup')
@@ -251,5 +288,5 @@ if __name__ == '__main__':
         source = f'127.0.0.1:{server.server_port}'
         with_mirror = [functools.update_wrapper(functools.partial(test, 'http://' + source), test)
                        for test in (images, cloud_images)]
-        main([*with_mirror, volumes, backups, backups_at_a_target, key_pairs, roles],
+        main([*with_mirror, volumes, shares, backups, backups_at_a_target, key_pairs, roles],
              '--image-source', source, role='member')

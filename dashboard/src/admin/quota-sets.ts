@@ -26,22 +26,21 @@ export interface QuotaSet {
 const mapValues = <T>(object: Record<string, T>, convert: (value: T) => Amounts[string]): Amounts =>
     Object.fromEntries(Object.entries(object).map(([name, value]) => [name, convert(value)]))
 
-// Nova and Cinder.
-const quotaSets = (service: Service, detail: string): Pick<QuotaSet, 'service' | 'read' | 'write' | 'reset'> => ({
+// Nova, Cinder and Manila.
+const quotaSets = (
+    service: Service,
+    detail: string,
+    path = 'os-quota-sets',
+): Pick<QuotaSet, 'service' | 'read' | 'write' | 'reset'> => ({
     service,
     read: async (project, signal) =>
         mapValues(
-            (
-                await get<{ quota_set: Record<string, QuotaUsage> }>(
-                    service,
-                    `/os-quota-sets/${project}${detail}`,
-                    signal,
-                )
-            ).quota_set,
+            (await get<{ quota_set: Record<string, QuotaUsage> }>(service, `/${path}/${project}${detail}`, signal))
+                .quota_set,
             q => ({ limit: q.limit, used: q.in_use }),
         ),
-    write: (project, limits) => call(service, 'PUT', `/os-quota-sets/${project}`, { quota_set: limits }),
-    reset: project => call(service, 'DELETE', `/os-quota-sets/${project}`),
+    write: (project, limits) => call(service, 'PUT', `/${path}/${project}`, { quota_set: limits }),
+    reset: project => call(service, 'DELETE', `/${path}/${project}`),
 })
 
 // Neutron and Octavia.
@@ -148,6 +147,7 @@ export const sets: QuotaSet[] = [
         word: 'storage',
         words: QUOTA_WORDS.volume,
     },
+    { ...quotaSets('share', '/detail', 'quota-sets'), word: 'shares.page', words: QUOTA_WORDS.share },
     {
         ...quotas('network'),
         word: 'network',

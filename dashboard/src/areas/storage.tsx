@@ -12,6 +12,7 @@ import { Objects } from '../pages/objects'
 import { RecoveryPoints, Restores } from '../pages/recovery'
 import { RecycleBin } from '../pages/recycle-bin'
 import { Schedules } from '../pages/schedules'
+import { Shares } from '../pages/shares'
 import { Snapshots, Volumes } from '../pages/volumes'
 
 const access: Pick<Page, 'path' | 'word' | 'show'>[] = [
@@ -76,6 +77,7 @@ export const storage: Area = {
             show: Volumes,
         },
         { path: 'snapshots', word: 'snapshots', icon: 'snapshot', needs: 'volume', key: 'p', show: Snapshots },
+        { path: 'shares', word: 'shares.page', icon: 'folder', needs: 'share', show: Shares },
         ...backups.map((page): Page => ({ ...page, tabOf: 'backups' })),
         { path: 'recycle-bin', word: 'bin.page', icon: 'history', needs: 'compute', show: RecycleBin },
     ],

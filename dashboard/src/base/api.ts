@@ -6,13 +6,14 @@ import { session, tokenRefused } from './session'
 import { Store } from './store'
 import { t } from './words'
 
-export type Service = 'identity' | 'image' | 'volume' | 'network' | 'compute' | 'load-balancer' | 'object-store' | 'cluster' | 'project'
+export type Service = 'identity' | 'image' | 'volume' | 'share' | 'network' | 'compute' | 'load-balancer' | 'object-store' | 'cluster' | 'project'
 
 // Where a service's paths begin, and the microversion that these pages are written for.
 const roots: Record<Service, { path: string, version?: string }> = {
     identity: { path: '/api/identity/v3' },
     image: { path: '/api/image/v2' },
     volume: { path: '/api/volume/v3', version: 'volume 3.67' },
+    share: { path: '/api/volume/share/v2', version: 'shared-file-system 2.72' },
     network: { path: '/api/network/v2.0' },
     compute: { path: '/api/compute/v2.1', version: 'compute 2.79' },
     'load-balancer': { path: '/api/load-balancer/v2/lbaas' },
@@ -35,7 +36,8 @@ export function errorOf(status: number, text: string, request: string, quota?: s
 
 async function refusalOf(service: Service, path: string, status: number, text: string, header: (name: string) => string | null): Promise<ApiError> {
     const ofObjects = service === 'object-store' && /exceeds quota|<Code>QuotaExceeded/.test(text)
-    return errorOf(status, text, header('X-Openstack-Request-Id') ?? '', ofObjects ? await objectQuota(path) : header(QUOTA_HEADER))
+    const figures = header(QUOTA_HEADER)
+    return errorOf(status, text, header('X-Openstack-Request-Id') ?? '', ofObjects ? await objectQuota(path) : figures && `${figures}&service=${service}`)
 }
 
 export interface Options { json?: unknown, body?: BodyInit, headers?: Record<string, string>, signal?: AbortSignal, anonymous?: boolean }

@@ -13,6 +13,7 @@ const places: Record<string, string> = {
     'iam-test': 'dashboard.html#s3-access',
     volumes: 'api/volume.html',
     snapshots: 'api/volume.html',
+    shares: 'api/share.html',
     'recycle-bin': 'operations/recycle-bin.html',
     backups: 'operations/volume-backups.html',
     'recovery-points': 'api/backups.html',

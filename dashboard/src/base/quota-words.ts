@@ -9,6 +9,7 @@ export const QUOTA_WORDS = {
         key_pairs: 'keyPairs',
         server_groups: 'admin.serverGroups',
     },
+    share: { shares: 'shares.page', snapshots: 'snapshots', gigabytes: 'shares.gib' },
     volume: {
         volumes: 'volumes',
         snapshots: 'snapshots',

@@ -82,6 +82,7 @@ function explainQuota(quota: URLSearchParams): string {
             project_bytes: 'objectStorage',
         },
         ...Object.values(QUOTA_WORDS),
+        quota.get('service') === 'share' && QUOTA_WORDS.share, // Volumes have quotas of the same names.
     )
     const amount = (field: string) => (name.endsWith('_bytes') ? bytes : number)(Number(quota.get(field)))
     const facts = t(quotaWord(quota), {

@@ -21,7 +21,7 @@ export const farewell = new Store('')   // Why one has to log in again.
 // Types of the catalog; the first that is there counts.
 const types: Partial<Record<Service, string[]>> = {
     identity: ['identity'], image: ['image'], volume: ['volumev3', 'block-storage'], network: ['network'], compute: ['compute'],
-    'object-store': ['object-store'], 'load-balancer': ['load-balancer'],
+    'object-store': ['object-store'], 'load-balancer': ['load-balancer'], share: ['shared-file-system'],
 }
 
 function keep(next: Session | null) {

@@ -17,14 +17,16 @@ import recoveryEn from '../words/recovery.en.json'
 import recoveryKo from '../words/recovery.ko.json'
 import serversEn from '../words/servers.en.json'
 import serversKo from '../words/servers.ko.json'
+import sharesEn from '../words/shares.en.json'
+import sharesKo from '../words/shares.ko.json'
 import targetsEn from '../words/targets.en.json'
 import targetsKo from '../words/targets.ko.json'
 import commonEn from '../words/en.json'
 import commonKo from '../words/ko.json'
 import { remember, remembered, Store } from './store'
 
-const en = { ...commonEn, ...accessEn, ...activityEn, ...adminEn, ...frameEn, ...networksEn, ...objectsEn, ...operatorEn, ...recoveryEn, ...serversEn, ...targetsEn }
-const ko = { ...commonKo, ...accessKo, ...activityKo, ...adminKo, ...frameKo, ...networksKo, ...objectsKo, ...operatorKo, ...recoveryKo, ...serversKo, ...targetsKo }
+const en = { ...commonEn, ...accessEn, ...activityEn, ...adminEn, ...frameEn, ...networksEn, ...objectsEn, ...operatorEn, ...recoveryEn, ...serversEn, ...sharesEn, ...targetsEn }
+const ko = { ...commonKo, ...accessKo, ...activityKo, ...adminKo, ...frameKo, ...networksKo, ...objectsKo, ...operatorKo, ...recoveryKo, ...serversKo, ...sharesKo, ...targetsKo }
 
 export type Word = keyof typeof en
 export type Language = 'en' | 'ko'
