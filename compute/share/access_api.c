@@ -3,7 +3,7 @@
 #include "compute/share/private.h"
 #include "proxy/block/api/private.h"
 
-enum { VERSION_QUEUED_STATES = 28, VERSION_METADATA = 45 };
+enum { VERSION_QUEUED_STATES = 28, VERSION_METADATA = 45, IPV6_BITS = 128, PREFIX_BITS_MAX = 99 /* Ganesha reads two digits. */ };
 
 static const char *state_of(const struct rest_call *call, const Rs__ShareRule *rule)
 {
@@ -56,6 +56,9 @@ static int read_clients(struct rest_call *call, const Rs__ShareSettings *share, 
     if (!is_clean)
         return rest_fail(call, 400, "%s has host bits. Give the address alone, or the network %s.", access_to,
                          prefix_text(wanted, (char[PREFIX_TEXT_MAX]){0}));
+    if (wanted.bits > PREFIX_BITS_MAX && wanted.bits != IPV6_BITS)
+        return rest_fail(call, 400, "A prefix of %d bits is not supported. Give single addresses, or a prefix of up to %d bits.",
+                         wanted.bits, PREFIX_BITS_MAX);
     for (size_t i = 0; i < share->n_rules; i++)
         if (share->rules[i]->state != RULE_STATE(DENYING) && prefix_or_ip_parse(share->rules[i]->access_to, &other) &&
             other.bits == wanted.bits && ip_equal(other.first, wanted.first))

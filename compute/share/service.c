@@ -170,9 +170,12 @@ static int list_messages(struct rest_call *call)
     return rest_answer_one(call, "messages", messages);
 }
 
-static int list_security_services(struct rest_call *call)
+/* Clients look for these before they show or delete something else. */
+static int list_none(struct rest_call *call)
 {
-    return rest_answer_one(call, "security_services", json_array());
+    const char *name = call->route->name;
+
+    return rest_answer_one(call, rest_str(call, arena_printf(call->arena, "%.*ss", (int)strcspn(name, ":"), name)), json_array());
 }
 
 static int not_offered(struct rest_call *call)
@@ -188,6 +191,9 @@ static int discover(struct rest_call *call, bool top)
 
 static const struct rest_object any_object = {.open = true};
 #define NOT_OFFERED(name, path) {name ":create", "POST", path, POLICY_MEMBER, not_offered, .status = 200}
+#define NONE(name, path)                                                       \
+    {name ":index", "GET", path, POLICY_READER, list_none, .status = 200},     \
+    {name ":index", "GET", path "/detail", POLICY_READER, list_none, .status = 200}
 static const struct rest_route routes[] = {
     {"quota_set:show", "GET", "/quota-sets/{project}", POLICY_READER, get_quota, .status = 200},
     {"quota_set:show", "GET", "/quota-sets/{project}/detail", POLICY_READER, get_quota, .status = 200},
@@ -200,8 +206,8 @@ static const struct rest_route routes[] = {
     {"share:get_limits", "GET", "/limits", POLICY_READER, get_limits, .status = 200},
     {"availability_zone:index", "GET", "/availability-zones", POLICY_READER, list_zones, .status = 200},
     {"share:get_all", "GET", "/messages", POLICY_READER, list_messages, .status = 200},
-    {"security_service:index", "GET", "/security-services", POLICY_READER, list_security_services, .status = 200},
-    {"security_service:index", "GET", "/security-services/detail", POLICY_READER, list_security_services, .status = 200},
+    NONE("security_service", "/security-services"),
+    NONE("share_replica", "/share-replicas"),
     NOT_OFFERED("security_service", "/security-services"),
     NOT_OFFERED("share_group", "/share-groups"),
     NOT_OFFERED("share_group_type", "/share-group-types"),

@@ -20,6 +20,8 @@
     "EXPORT { Export_Id = 1; Path = " JAIL_EXPORT "; Pseudo = /; Protocols = 4; Transports = TCP; SecType = sys;\n" \
     "    Access_Type = None; Squash = No_Root_Squash; FSAL { Name = VFS; }\n"
 
+enum { BITS_MAX = 128 }; /* Ganesha reads only two digits of a length, so such a prefix is written as its address. */
+
 static void add_clients(struct text *out, struct prefix prefix, bool read_only)
 {
     char text[PREFIX_TEXT_MAX];
@@ -32,13 +34,12 @@ static void add_clients(struct text *out, struct prefix prefix, bool read_only)
         return;
     }
     text_lit(out, "    CLIENT { Protocols = 4; Clients = ");
-    text_add(out, slice_str(prefix_text(prefix, text)));
+    text_add(out, slice_str(prefix.bits == BITS_MAX ? ip_text(prefix.first, text) : prefix_text(prefix, text)));
     text_add(out, read_only ? SLICE("; Access_Type = RO; }\n") : SLICE("; Access_Type = RW; }\n"));
 }
 
 void ganesha_configure(const Rs__ShareServer *server, struct text *out)
 {
-    enum { BITS_MAX = 128 };
     struct prefix prefix;
 
     text_lit(out, CORE);

@@ -46,6 +46,8 @@ class Lab(ShareLab):
         self.deny(self.share, everybody)
         check(far.read('a') is None and near.read('b') == 'yes')
         self.deny(self.share, narrow)
+        for clients in '::/0', '2001:db8::/99', '2001:db8::7':
+            self.allow(self.share, clients)
         check(near.read('a') is None)
         self.allow(self.share, '10.5.0.0/24')
 
@@ -141,6 +143,7 @@ class Lab(ShareLab):
         act(400, 'cephx', 'allow_access', access_type='cephx', access_to='a')
         act(400, 'host bits', 'allow_access', access_type='ip', access_to='10.0.0.1/24')
         act(400, 'IP address', 'allow_access', access_type='ip', access_to='*; Squash = None')
+        act(400, '100 bits', 'allow_access', access_type='ip', access_to='2001:db8::/100')
         act(400, 'exists', 'allow_access', access_type='ip', access_to='10.5.0.0/24')
         self.refuses(400, 'share-replicas', 'share-replicas', body={})
         self.refuses(403, 'snapshots', 'shares/' + self.share['id'], 'DELETE')
