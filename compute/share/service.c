@@ -248,6 +248,15 @@ const struct rest_api manila_api = {
 
 /* --- Start and end. --- */
 
+WAITS static void ensure_type(void *ctx)
+{
+    struct manila *manila = ctx;
+
+    wait_group_add(&manila->callers, 1);
+    (void)share_type_ensure_default(manila); /* Without that type, the restore says what is missing. */
+    wait_group_done(&manila->callers);
+}
+
 int manila_start(struct nova *nova, struct manila **ret_manila, struct error *err)
 {
     struct manila *manila = calloc(1, sizeof *manila);
@@ -257,7 +266,7 @@ int manila_start(struct nova *nova, struct manila **ret_manila, struct error *er
     manila->nova = nova;
     manila->cinder = nova->options.cinder;
     manila->neutron = nova->options.neutron;
-    manila->hooks = (struct cinder_shares){.rest = &manila->rest, .freeze = share_freeze, .ctx = manila};
+    manila->hooks = (struct cinder_shares){.rest = &manila->rest, .freeze = share_freeze, .ensure_type = ensure_type, .ctx = manila};
     rest_borrow(&manila->rest, &manila_api, cinder_rest(manila->cinder));
     cinder_set_shares(manila->cinder, &manila->hooks);
     *ret_manila = manila;

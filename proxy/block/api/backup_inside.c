@@ -327,6 +327,10 @@ int cinder_backup_restore(struct cinder *cinder, const char *id, const struct ci
                                  .body = body,
                                  .id = want->id,
                                  .arg = &lazy};
+    const struct mirror_record *record = mirror_get(&cinder->rest.mirror, BACKUP, id);
+
+    if (record && BACKUP_OF(record)->of_share && cinder->shares)
+        cinder->shares->ensure_type(cinder->shares->ctx);
     int rc = body ? rest_inside(&cinder->rest, &inside, restore_once, err) : -ENOMEM;
 
     json_decref(body);

@@ -10,6 +10,7 @@ struct cinder_shares {
     struct rest *rest; /* Its quotas count for shares. */
     /* Freezes or thaws the file system. -ENOENT: no host has it mounted, or it was not frozen any more. */
     WAITS int (*freeze)(void *ctx, const char *id, bool thaw, struct error *err);
+    WAITS void (*ensure_type)(void *ctx); /* Makes the default share type, which a new cloud lacks. */
     void *ctx;
 };
 void cinder_set_shares(struct cinder *cinder, const struct cinder_shares *shares); /* Borrowed until a call with NULL. */
