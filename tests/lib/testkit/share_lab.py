@@ -127,10 +127,10 @@ class ShareLab(Manila):
         site.callback(end_shares_below, site.dir)
         self.site, self.machines = site, [NetworkHost(site, 1), NetworkHost(site, 2)]
         first, second = self.machines
-        token = first.form('init', '--roles', 'control,proxy,storage,compute', *EXTERNAL,
-                           *(f'--drive={site.dir}/drive{i}' for i in range(3)))['token']
+        self.formed = first.form('init', '--roles', 'control,proxy,storage,compute', *EXTERNAL,
+                                 *(f'--drive={site.dir}/drive{i}' for i in range(3)))
         first.start()
-        second.form('join', token, '--roles', 'compute')
+        second.form('join', self.formed['token'], '--roles', 'compute')
         second.start()
         self.neutron = neutron = Neutron(first)
         super().__init__(f'http://{first.ip}:{BASE + 3}/share/v2', neutron.token)
