@@ -335,7 +335,8 @@ static bool hides(const struct item *other, const struct item *item)
         return same;
     if (other->told.check == CHECK_WEBHOOK_FULL)
         return same && item->told.check == CHECK_WEBHOOK_BEHIND;
-    if (other->told.check != CHECK_NODE_DOWN || subject->kind == KIND_SERVER || subject->kind == KIND_ROUTER)
+    if (other->told.check != CHECK_NODE_DOWN || subject->kind == KIND_SERVER ||
+        subject->kind == KIND_ROUTER || subject->kind == KIND_SHARE)
         return false;
     return subject->node ? subject->node == other->told.subject.node : subject->kind == KIND_DRIVE;
 }

@@ -86,6 +86,7 @@ enum health_level { HEALTH_OK, HEALTH_WARN, HEALTH_ERROR }; /* Also exit statuse
     X(CHECK_SERVERS_STRANDED, "servers_stranded") \
     X(CHECK_SERVERS_CRASHED, "servers_crashed") \
     X(CHECK_SERVERS_UNREACHABLE, "servers_unreachable") \
+    X(CHECK_SHARES_UNSERVED, "shares_unserved") \
     X(CHECK_HYPERVISOR_DOWN, "hypervisor_down") \
     X(CHECK_PCI_UNUSABLE, "pci_unusable") \
     X(CHECK_LINK_DOWN, "link_down") \
@@ -103,7 +104,7 @@ enum health_level { HEALTH_OK, HEALTH_WARN, HEALTH_ERROR }; /* Also exit statuse
 #define TENANT_KINDS(X) \
     X(KIND_BACKUP, "backup") X(KIND_BUCKET, "bucket") X(KIND_DISK, "disk") X(KIND_IAM, "iam") \
     X(KIND_IMAGE, "image") X(KIND_JOB, "job") X(KIND_PROJECT, "project") X(KIND_ROUTER, "router") \
-    X(KIND_SCHEDULE, "schedule") X(KIND_SERVER, "server") X(KIND_VOLUME, "volume")
+    X(KIND_SCHEDULE, "schedule") X(KIND_SERVER, "server") X(KIND_SHARE, "share") X(KIND_VOLUME, "volume")
 
 #define HEALTH_ENUMERATOR(id, name) id,
 enum health_check { HEALTH_CHECKS(HEALTH_ENUMERATOR) HEALTH_CHECK_COUNT };

@@ -112,10 +112,10 @@ WAITS static void ask_members(struct cloud *cloud, struct health_facts *facts)
 
 static void release_facts(struct health_facts *f)
 {
-    json_t *answers[] = {f->control_backups, f->restore,    f->repair,     f->rebuild,
-                         f->classes,         f->space,      f->schedules,  f->volume_backups,
-                         f->protection,      f->uncompared, f->hosts,      f->unreachable,
-                         f->addresses,       f->orphans,    f->policy_keys};
+    json_t *answers[] = {f->control_backups, f->restore,    f->repair,      f->rebuild,
+                         f->classes,         f->space,      f->schedules,   f->volume_backups,
+                         f->protection,      f->uncompared, f->hosts,       f->unreachable,
+                         f->addresses,       f->orphans,    f->policy_keys, f->shares};
 
     for (size_t i = 0; i < sizeof answers / sizeof *answers; i++)
         json_decref(answers[i]);
@@ -268,6 +268,8 @@ WAITS static void gather(struct cloud *cloud, bool is_awaited)
     /* Both lists are of one moment, or a server whose host is just being given up would be in neither. */
     if (facts.control_code == 0 && host_call_status(cloud, NULL, &facts.hosts, &err) == 0)
         facts.unreachable = health_reach_gather(cloud, facts.told);
+    if (facts.hosts && cloud->services->manila)
+        facts.shares = manila_troubles(cloud->services->manila);
     if (cloud->ready && cloud->plan->proxy && cloud->services->neutron)
         facts.addresses = neutron_address_conflicts(cloud->services->neutron);
     release_facts(&cloud->services->health->facts);

@@ -23,6 +23,7 @@ struct health_facts {
     json_t *hosts;            /* Of host_call_status(); NULL: unknown. */
     json_t *unreachable;      /* Of health_reach_gather(); NULL: unknown. */
     json_t *addresses;        /* Of neutron_address_conflicts(); NULL: unknown. */
+    json_t *shares;           /* Of manila_troubles(); NULL: unknown. */
     json_t *orphans;          /* Of orphans_found(); NULL: unknown. */
     json_t *policy_keys;      /* Of policy_keys_found(); NULL: unknown. */
     json_t *space;            /* Of space_report(); NULL: unknown. */

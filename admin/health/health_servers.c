@@ -1,4 +1,4 @@
-/* admin/health/health_servers.c - the checks of compute hosts and their servers. */
+/* admin/health/health_servers.c - the checks of compute hosts, and of their servers and shares. */
 #include <stdio.h>
 
 #include "admin/health/health_judging.h"
@@ -209,6 +209,42 @@ static void check_capacity(const struct judging *j, const json_t *hosts)
           "if host %s fails, the others have no room for %lld MiB of its servers%s", worst, most, more);
 }
 
+static const json_t *host_named(const json_t *hosts, const char *name)
+{
+    for (size_t i = 0; i < json_array_size(hosts); i++)
+        if (strcmp(json_text_of(json_array_get(hosts, i), "name"), name) == 0)
+            return json_array_get(hosts, i);
+    return NULL;
+}
+
+/* A member can cause all but a host's failure, so only that is an error of the cloud. */
+static void check_share(const struct judging *j, const json_t *share, const json_t *host)
+{
+    const char *id = json_text_of(share, "id"), *name = json_text_of(host, "name");
+    const char *state = json_text_of(host, "state");
+    const char *other =
+        "add or reopen a compute host that has nfs-ganesha-vfs and reaches the share's network";
+    bool is_up = strcmp(state, "up") == 0;
+    char fix[TEXT_MAX];
+
+    if (host == NULL)
+        snprintf(fix, sizeof fix, "%s, or run 'openstack share delete %s'", other, id);
+    else if (is_up)
+        snprintf(fix, sizeof fix,
+                 "see the logs in shares/%s of the data directory of host %s; if the file system is damaged, "
+                 "run 'openstack share revert SNAPSHOT' or 'ringstack backup restore BACKUP'",
+                 id, name);
+    else if (strcmp(state, "fenced") == 0)
+        snprintf(fix, sizeof fix, "%s %s", way_back(host), other);
+    else
+        snprintf(fix, sizeof fix,
+                 "%s switch it off and run 'openstack compute service set --down %s nova-compute'",
+                 way_back(host), name);
+    found(j, CHECK_SHARES_UNSERVED, host && !is_up ? HEALTH_ERROR : HEALTH_WARN,
+          on_host(host, subject_named(KIND_SHARE, "%s", id)), fix, "share %s of project %s is not served: %s",
+          id, json_text_of(share, "project"), json_text_of(share, "why"));
+}
+
 void health_check_servers(const struct judging *j)
 {
     const json_t *hosts = j->facts->hosts, *list = json_object_get(hosts, "hosts");
@@ -222,6 +258,11 @@ void health_check_servers(const struct judging *j)
         check_links(j, json_array_get(list, i));
         check_blocked_links(j, json_array_get(list, i));
         check_tunnels(j, json_array_get(list, i));
+    }
+    for (size_t i = 0; i < json_array_size(j->facts->shares); i++) {
+        const json_t *share = json_array_get(j->facts->shares, i);
+
+        check_share(j, share, host_named(list, json_text_of(share, "host")));
     }
     if (json_is_true(json_object_get(hosts, "auto_restart")))
         check_capacity(j, list);

@@ -97,6 +97,7 @@ const checks: Record<string, [Word, (readonly [string, Word])?, Word?]> = {
     hypervisor_down: ['ops.check.hypervisorDown', MACHINES],
     pci_unusable: ['ops.check.pciUnusable', MACHINES],
     link_down: ['ops.check.linkDown', MACHINES],
+    shares_unserved: ['ops.check.sharesUnserved', MACHINES],
     address_conflict: ['ops.check.addressConflict', MACHINES],
     data_directory_full: ['ops.check.dataDirectoryFull', MACHINES],
     failover_capacity: ['ops.check.failoverCapacity', MACHINES],

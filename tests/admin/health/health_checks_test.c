@@ -270,6 +270,20 @@ static void replication_behind(struct cloud_model *m)
 
 #define HOSTS(on, list) FACTS(.hosts = model_json("{'auto_restart': " on ", 'hosts': [" list "]}"))
 
+#define SHARE_ON(state)                                                                                      \
+    FACTS(.hosts = model_json("{'hosts': [{'name': 'a', 'state': '" state "'}]}"),                           \
+          .shares = model_json("[{'id': '7', 'project': '9', 'host': 'a', 'why': 'w'}]"))
+
+static void shares_unserved(struct cloud_model *m)
+{
+    quiet_with(m, FACTS(.shares = model_json("[]")));
+    judge(m, SHARE_ON("up"), "shares_unserved WARN", "share 7 of project 9 is not served: w");
+    judge(m, SHARE_ON("down"), "shares_unserved ERROR", "service set --down a nova-compute");
+    judge(m, SHARE_ON("fenced"), "shares_unserved ERROR", "back, or add or reopen a compute host");
+    judge(m, FACTS(.shares = model_json("[{'id': '7', 'host': ''}]")), "shares_unserved WARN",
+          "share delete 7");
+}
+
 static void servers_stranded_and_failover_capacity(struct cloud_model *m)
 {
     quiet_with(m, HOSTS("true", "{'name': 'a', 'shortfall_mib': 0, 'stranded': []}"));
@@ -816,6 +830,7 @@ int main(void)
         ON_THREE_MACHINES(requests_failing__is_an_error_when_it_goes_on),
         ON_THREE_MACHINES(orphaned_resources),
         ON_THREE_MACHINES(address_conflict),
+        ON_THREE_MACHINES(shares_unserved),
         ON_THREE_MACHINES(policy_keys),
         ON_THREE_MACHINES(webhook_behind_and_full),
         ON_THREE_MACHINES(replication_behind),
