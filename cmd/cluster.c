@@ -189,7 +189,7 @@ static const struct subcommand commands[] = {
     { "roll", "patch or reboot all machines in turn", cluster_run_roll },
     { "ok-to-stop", "tell whether a node can stop safely", cluster_run_ok_to_stop },
     { "maintenance", "suspend the automatic rebuild during planned downtime", cluster_run_maintenance },
-    { "drain", "migrate all servers off a compute host", cluster_run_drain },
+    { "drain", "move all shares and servers off a compute host", cluster_run_drain },
     { "spread", "even out the servers over the compute hosts", cluster_run_spread },
     { "shutdown", "shut all guests down and power every machine off", cluster_run_shutdown },
     { .name = "After failures" },

@@ -1,6 +1,6 @@
 /* admin/api/departure.c - see departure.h.
  *
- * Servers are read from the control store, because a control node or a starting node has no mirror of them. */
+ * Servers and shares are read from the control store, because a control node or a starting node has no mirror of them. */
 #include "admin/api/departure.h"
 
 #include <stdio.h>
@@ -14,6 +14,7 @@
 #include "cluster/rooms.h"
 #include "control/pages.h"
 #include "proto/server.pb-c.h"
+#include "proto/share.pb-c.h"
 #include "storage/node/device_erase.h"
 
 enum { SERVERS_PAGE = 64 };
@@ -54,6 +55,46 @@ WAITS static int count_servers(struct cloud *cloud, const char *host, struct res
     return rc;
 }
 
+/* Likewise. */
+WAITS static int count_shares(struct cloud *cloud, const char *host, struct residents *found)
+{
+    struct arena arena;
+    struct control_pages pages = {cloud->control, SLICE("neutron/share/"), SLICE("neutron/share0"),
+                                  SERVERS_PAGE, .arena = &arena};
+    int rc = 0;
+
+    arena_init(&arena, MEMBERS_ARENA);
+    while (rc == 0 && control_next_page(&pages, &rc)) {
+        for (uint32_t i = 0; rc == 0 && i < pages.count; i++) {
+            const Rs__ShareServer *share = RECORD_UNPACK(&arena, rs__share_server, pages.entries[i].value);
+
+            if (!share)
+                rc = -E_CORRUPT;
+            else if ((!host || strcmp(share->host, host) == 0) && found->count++ == 0)
+                snprintf(found->first_id, sizeof found->first_id, "%s", share->id);
+        }
+    }
+    arena_done(&arena);
+    return rc;
+}
+
+WAITS static int check_shares(struct cloud *cloud, const Rs__NovaHost *host, struct error *err)
+{
+    struct residents found = {0};
+    int rc = count_shares(cloud, host->name, &found);
+
+    if (rc)
+        return cloud_store_error(err, rc);
+    if (found.count == 0)
+        return 0;
+    const char *remedy = host->node == cloud->plan->node_id
+                             ? "ringstack cluster drain HOST"
+                             : "openstack compute service set --down HOST nova-compute";
+    return error_set(
+        err, -E_CONFLICT, "this would strand %u %s %s, on host %.64s; first run '%s', or give --force",
+        found.count, found.count == 1 ? "share," : "shares, such as", found.first_id, host->name, remedy);
+}
+
 WAITS static int check_host(struct cloud *cloud, const Rs__NovaHost *host, struct error *err)
 {
     struct residents found = {0};
@@ -62,7 +103,7 @@ WAITS static int check_host(struct cloud *cloud, const Rs__NovaHost *host, struc
     if (rc)
         return cloud_store_error(err, rc);
     if (found.count == 0)
-        return 0;
+        return check_shares(cloud, host, err);
     const char *remedy =
         host->node == cloud->plan->node_id ? "ringstack cluster drain HOST" : "openstack server evacuate ID";
     return error_set(
@@ -95,14 +136,17 @@ WAITS static int check_last_proxy(struct cloud *cloud, uint32_t node, struct err
     struct residents found = {0};
     int rc = count_servers(cloud, NULL, &found);
 
+    if (rc == 0)
+        rc = count_shares(cloud, NULL, &found);
     if (rc)
         return cloud_store_error(err, rc);
     if (found.count == 0)
         return 0;
-    return error_set(err, -E_CONFLICT,
-                     "node %u is the only proxy, so every API and the disks of all servers would stop; "
-                     "first give another node the proxy role, or give --force",
-                     node);
+    return error_set(
+        err, -E_CONFLICT,
+        "node %u is the only proxy, so every API and the disks of all servers and shares would stop; "
+        "first give another node the proxy role, or give --force",
+        node);
 }
 
 int departure_check(struct cloud *cloud, uint32_t node, uint32_t roles, struct error *err)

@@ -19,6 +19,24 @@ static int require_proxy(const struct cloud *cloud, struct error *err)
     return require_nova(cloud, err);
 }
 
+/* The server service knows nothing of shares, and a drain has to wait for them too. */
+static void add_shares(struct manila *manila, json_t *host)
+{
+    const char *obstacle;
+    uint32_t count = manila_count_on(manila, json_text_of(host, "name"), &obstacle);
+    json_t *drain = json_object_get(host, "drain");
+
+    json_object_set_new(host, "shares", json_integer(count));
+    if (drain == NULL || count == 0)
+        return;
+    if (strcmp(json_text_of(host, "state"), "down") == 0)
+        obstacle = "the host is down";
+    if (obstacle[0])
+        json_object_set_new(drain, "shares_blocked", json_string(obstacle));
+    else
+        json_object_set_new(drain, "moving", json_true());
+}
+
 int host_call_status(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     int rc = require_proxy(cloud, err);
@@ -34,6 +52,8 @@ int host_call_status(struct cloud *cloud, const json_t *request, json_t **ret_an
 
         if (cloud->plan->stored && node && !cluster_is_member(cloud->plan, node))
             json_object_set_new(host, "left", json_true());
+        if (cloud->services->manila)
+            add_shares(cloud->services->manila, host);
     }
     return *ret_answer ? 0 : -ENOMEM;
 }

@@ -17,6 +17,13 @@ static void print_held(FILE *out, const json_t *servers)
                 string_of(json_array_get(servers, i), "why"));
 }
 
+static void print_blocked(FILE *out, const json_t *drain)
+{
+    print_held(out, json_object_get(drain, "blocked"));
+    if (string_of(drain, "shares_blocked")[0])
+        fprintf(out, "  shares stay: %s\n", string_of(drain, "shares_blocked"));
+}
+
 static void print_hosts(const json_t *report)
 {
     const json_t *hosts = json_object_get(report, "hosts");
@@ -26,6 +33,8 @@ static void print_hosts(const json_t *report)
         const json_t *host = json_array_get(hosts, i);
         printf("%s: %s%s, servers: %lld\n", string_of(host, "name"), string_of(host, "state"),
                flag_of(host, "disabled") ? ", disabled" : "", number_of(host, "servers"));
+        if (number_of(host, "shares"))
+            printf("  shares: %lld\n", number_of(host, "shares"));
         if (!flag_of(host, "fencing"))
             puts("  not covered: fencing needs three compute hosts, two of them up");
         if (number_of(host, "shortfall_mib"))
@@ -36,7 +45,7 @@ static void print_hosts(const json_t *report)
         if (drain)
             printf("  drain: %lld of %lld servers moved\n",
                    number_of(drain, "total") - number_of(drain, "left"), number_of(drain, "total"));
-        print_held(stdout, json_object_get(drain, "blocked"));
+        print_blocked(stdout, drain);
     }
 }
 
@@ -69,15 +78,16 @@ static const json_t *host_of(const json_t *report, const char *name)
 }
 
 struct progress { /* As last printed. */
-    json_int_t left;
+    json_int_t left, shares;
     bool fenced;
 };
 
-/* The exit status, or -1 while servers are still moving. */
+/* The exit status, or -1 while servers or shares are still moving. */
 static int judge_drain(const struct client *c, const json_t *host, const char *name, struct progress *shown)
 {
     const json_t *drain = json_object_get(host, "drain");
     json_int_t left = number_of(drain, "left"), total = number_of(drain, "total");
+    json_int_t shares = number_of(host, "shares");
 
     if (!drain) {
         fprintf(stderr, "%s: the drain of %s was undone\n", c->command.name, name);
@@ -89,17 +99,19 @@ static int judge_drain(const struct client *c, const json_t *host, const char *n
                 c->command.name, name);
     if (left != shown->left && !c->json)
         printf("%s: %lld of %lld servers moved\n", name, total - left, total);
+    if (shares != shown->shares && !c->json)
+        printf("%s: shares left: %lld\n", name, shares);
     if (shown->left < 0 && flag_of(drain, "moving") && !c->json) /* The others may take hours. */
-        print_held(stdout, json_object_get(drain, "blocked"));
+        print_blocked(stdout, drain);
     fflush(stdout);
-    *shown = (struct progress){left, fenced};
+    *shown = (struct progress){left, shares, fenced};
     if (flag_of(drain, "moving"))
         return -1;
-    if (left) {
-        print_held(stderr, json_object_get(drain, "blocked"));
+    if (left || shares) {
+        print_blocked(stderr, drain);
         fprintf(stderr, "%s: %s is not empty, and stays closed to new servers\n", c->command.name, name);
     }
-    return left != 0;
+    return left || shares;
 }
 
 int cluster_drain(struct client *c, const char *name, uint64_t timeout_s)
@@ -134,11 +146,11 @@ int cluster_run_drain(int argc, char **argv)
         {"detach", CLI_BOOL, NULL, "do not wait until the host is empty", &detach, 0, 0},
         {"timeout", CLI_SECONDS, "TIME", "limit of the wait (default: 24h)", &timeout_s, 1, DRAIN_TIMEOUT_S},
         CLI_END};
-    struct client c = {
-        {"ringstack cluster drain",
-         "Migrate all servers off a compute host and keep new ones away. Without HOST, list the hosts.",
-         "[HOST]", 0, 1, options},
-        .has_json = true};
+    struct client c = {{"ringstack cluster drain",
+                        "Move all shares and servers off a compute host and keep new ones away. Without "
+                        "HOST, list the hosts.",
+                        "[HOST]", 0, 1, options},
+                       .has_json = true};
     int status = client_parse(&c, argc, argv);
 
     if (status >= 0)

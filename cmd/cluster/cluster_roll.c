@@ -158,7 +158,7 @@ static int drain(struct roll *r, struct machine *m)
         return rc ? rc : fail(r, "its compute host is not known");
     r->drained = true;
     if (cluster_drain(&r->client, name, r->timeout_s) != 0)
-        return fail(r, "its servers have not all moved");
+        return fail(r, "its servers have not all moved, or a share has not");
     struct stop_options stop = stop_of(r, m); /* The first answer may be an hour old. */
     return cluster_await_stop(&r->client, &stop) ? 0 : fail(r, "it must not stop");
 }

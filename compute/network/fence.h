@@ -4,6 +4,7 @@
 
 #include <jansson.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 struct neutron;
 
@@ -30,5 +31,6 @@ json_t *neutron_links_blocked(struct neutron *neutron, const char *host);
 json_t *neutron_hosts_cut_off(struct neutron *neutron, const char *host);
 /* The IDs of the first routers that are placed on a host, or wait to leave it. */
 json_t *neutron_routers_on(struct neutron *neutron, const char *host, size_t max);
+uint32_t neutron_shares_on(struct neutron *neutron, const char *host);
 
 #endif

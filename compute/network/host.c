@@ -163,6 +163,11 @@ json_t *neutron_hosts_cut_off(struct neutron *neutron, const char *name)
     return names;
 }
 
+uint32_t neutron_shares_on(struct neutron *neutron, const char *name)
+{
+    return neutron ? mirror_count_by(&neutron->rest.mirror, SHARE_SERVER, "host", name) : 0;
+}
+
 json_t *neutron_routers_on(struct neutron *neutron, const char *name, size_t max)
 {
     json_t *ids = json_array();

@@ -1,4 +1,5 @@
 /* compute/server/api/service_api.c - os-services: which processes there are, and which of them take servers; availability zones. */
+#include "compute/network/fence.h"
 #include "compute/server/host.h"
 
 /* --- As clients see them. --- */
@@ -157,6 +158,8 @@ static int service_delete(struct rest_call *call)
     for (const struct mirror_record *r = call->mirror->first[SERVER]; r; r = r->after)
         if (strcmp(SERVER_OF(r)->host, h->name) == 0 || strcmp(SERVER_OF(r)->target_host, h->name) == 0 || strcmp(SERVER_OF(r)->source_host, h->name) == 0)
             return rest_fail(call, 409, "Unable to delete compute service that is hosting instances. Migrate or delete the instances first.");
+    if (neutron_shares_on(nova_of(call)->options.neutron, h->name))
+        return rest_fail(call, 409, "Unable to delete compute service that is serving shares. Drain the host first.");
     aggregate_forget_host(call, h->name);
     txn_replace(call->txn, record, NULL);
     txn_set(call->txn, PROVIDER, h->id, NULL);
