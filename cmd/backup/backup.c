@@ -60,7 +60,7 @@ static int create_backup(int argc, char **argv)
 
     c.command = (struct cli_command){.name = "ringstack backup create",
                                      .summary = "Make a recovery point of a server, with all its disks at "
-                                                "one instant, or of a volume." RECOVERY_LOGIN,
+                                                "one instant, or of a volume or share." RECOVERY_LOGIN,
                                      .options = options};
     int status = recovery_begin(&c, argc, argv);
     if (status >= 0)
@@ -114,7 +114,7 @@ static int restore_backup(int argc, char **argv)
 
     c.command = (struct cli_command){
         "ringstack backup restore",
-        "Restore a server, volume, image or bucket as a copy, or in place." RECOVERY_LOGIN,
+        "Restore a server, volume, share, image or bucket as a copy, or in place." RECOVERY_LOGIN,
         "ID",
         1,
         1,
@@ -145,7 +145,8 @@ static int restore_project(int argc, char **argv)
 
     c.command = (struct cli_command){
         .name = "ringstack backup restore-project",
-        .summary = "Restore a copy of each bucket, image, volume and server of a project." RECOVERY_LOGIN,
+        .summary =
+            "Restore a copy of each bucket, image, volume, share and server of a project." RECOVERY_LOGIN,
         .options = options};
     int status = recovery_begin(&c, argc, argv);
     if (status >= 0)
@@ -185,8 +186,8 @@ static int list_backups(int argc, char **argv)
     const char *type = NULL, *source = NULL, *as_of = NULL, *project = NULL;
     bool all = false;
     const struct cli_option options[] = {
-        {"type", CLI_STRING, "TYPE", "server, volume, image or bucket; for an admin also control-store",
-         &type, 0, 0},
+        {"type", CLI_STRING, "TYPE",
+         "server, volume, share, image or bucket; for an admin also control-store", &type, 0, 0},
         {"source", CLI_STRING, "NAME", "only of what has this name or ID", &source, 0, 0},
         {"as-of", CLI_STRING, "TIME",
          "only the last of each source up to then: 2030-01-31T12:00:00Z, or 'newest'", &as_of, 0, 0},
@@ -330,8 +331,8 @@ static int delete_backup(int argc, char **argv)
 int cmd_backup(int argc, char **argv)
 {
     static const struct subcommand commands[] = {
-        {.name = "Servers, volumes, images and buckets of a project"},
-        {"create", "back up or snapshot a server or volume now", create_backup},
+        {.name = "Servers, volumes, shares, images and buckets of a project"},
+        {"create", "back up or snapshot a server, volume or share now", create_backup},
         {"list", "list the backups", list_backups},
         {"show", "show a backup", show_backup},
         {"verify", "read a backup back", verify_backup},

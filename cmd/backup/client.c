@@ -205,17 +205,23 @@ json_t *recovery_fetch(struct recovery_command *c, const struct recovery_kind *k
     return fetch_rows(c, kind, (const char *const[]){filter, value, NULL});
 }
 
+struct source_kind {
+    const char *name; /* As the user gave it, or NULL. */
+    const char *member, *path;
+    const char *service; /* NULL: the command's own. */
+};
+
 /* A JSON string. NULL: there is no such thing, or there are several. */
-static json_t *id_of(struct recovery_command *c, bool server, const char *name)
+static json_t *id_of(struct recovery_command *c, const struct source_kind *kind)
 {
+    const char *name = kind->name, *many = kind->path + 1;
+
     if (uuid_parse(slice_str(name), NULL))
         return json_string(name);
-    struct api_client *api = server ? c->api : api_client_open("volumev3", "", &c->err);
-    const char *many = server ? "servers" : "volumes";
+    struct api_client *api = kind->service ? api_client_open(kind->service, "", &c->err) : c->api;
     json_t *rows = json_array(), *id = NULL;
     size_t matches = 0;
-    int rc =
-        api ? recovery_fetch_all(api, server ? "/servers" : "/volumes", many, NULL, rows, &c->err) : -EIO;
+    int rc = api ? recovery_fetch_all(api, kind->path, many, NULL, rows, &c->err) : -EIO;
 
     for (size_t i = 0; i < json_array_size(rows); i++) {
         if (strcmp(json_text_of(json_array_get(rows, i), "name"), name) != 0)
@@ -228,20 +234,24 @@ static json_t *id_of(struct recovery_command *c, bool server, const char *name)
                        matches ? "; give the ID" : "");
     id = rc ? NULL : json_incref(id);
     json_decref(rows);
-    api_client_free(server ? NULL : api);
+    api_client_free(kind->service ? api : NULL);
     return id;
 }
 
 json_t *recovery_source_fields(struct recovery_command *c, const struct recovery_source *source)
 {
-    bool server = source->server != NULL;
+    const struct source_kind kinds[] = {{source->server, "server_id", "/servers", NULL},
+                                        {source->volume, "volume_id", "/volumes", "volumev3"},
+                                        {source->share, "share_id", "/shares", "sharev2"}};
+    const struct source_kind *kind = kinds;
 
-    if (server == (source->volume != NULL)) {
-        error_set(&c->err, -EINVAL, "give either --server or --volume");
+    if (!!source->server + !!source->volume + !!source->share != 1) {
+        error_set(&c->err, -EINVAL, "give either --server or --volume or --share");
         return NULL;
     }
-    json_t *id = id_of(c, server, server ? source->server : source->volume);
-    return json_pack("{s:o, s:s, s:s*, s:s*}", server ? "server_id" : "volume_id", id, "method",
+    while (kind->name == NULL)
+        kind++;
+    return json_pack("{s:o, s:s, s:s*, s:s*}", kind->member, id_of(c, kind), "method",
                      source->snapshot ? "snapshot" : "backup", "target", source->target, "name",
                      source->name);
 }

@@ -50,16 +50,17 @@ json_t *recovery_fetch(struct recovery_command *c, const struct recovery_kind *k
 json_t *recovery_network_map(const struct cli_list *networks);
 
 struct recovery_source {
-    const char *server, *volume, *target, *name;
+    const char *server, *volume, *share, *target, *name;
     bool snapshot;
 };
 /* clang-format off */
 #define RECOVERY_SOURCE(s)                                                                                    \
     {"server", CLI_STRING, "SERVER", "name or ID of the server to save", &(s).server, 0, 0},                  \
     {"volume", CLI_STRING, "VOLUME", "name or ID of the volume to save", &(s).volume, 0, 0},                  \
+    {"share", CLI_STRING, "SHARE", "name or ID of the share to save", &(s).share, 0, 0},                      \
     {"snapshot", CLI_BOOL, NULL, "take snapshots in place of backups", &(s).snapshot, 0, 0},                  \
     {"target", CLI_STRING, "NAME", "back up to this target (default: in this cluster)", &(s).target, 0, 0},   \
-    {"name", CLI_STRING, "NAME", "its name (default: the server's or volume's)", &(s).name, 0, 0}
+    {"name", CLI_STRING, "NAME", "its name (default: that of what is saved)", &(s).name, 0, 0}
 /* clang-format on */
 json_t *recovery_source_fields(struct recovery_command *c, const struct recovery_source *source);
 

@@ -239,7 +239,8 @@ static int run_start(int argc, char **argv)
                                          DETACH_OPTION(detach), CLI_END};
     struct client c = {
         {"ringstack protect start",
-         "Keep backups of servers, volumes, images and buckets at a target, also of those that are created "
+         "Keep backups of servers, volumes, shares, images and buckets at a target, also of those that are "
+         "created "
          "later. Servers and volumes are backed up daily and 7 days are kept, unless options say otherwise. "
          "Options that are left out stay as they are.",
          "TARGET", 1, 1, options},

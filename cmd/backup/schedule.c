@@ -31,8 +31,9 @@ static int create_schedule(int argc, char **argv)
 
     c.command = (struct cli_command){
         .name = "ringstack schedule create",
-        .summary = "Back up or snapshot a server or volume regularly. It needs --every and at least one "
-                   "--keep option." RECOVERY_LOGIN,
+        .summary =
+            "Back up or snapshot a server, volume or share regularly. It needs --every and at least one "
+            "--keep option." RECOVERY_LOGIN,
         .options = options};
     int status = recovery_begin(&c, argc, argv);
     if (status >= 0)
@@ -115,7 +116,7 @@ static int delete_schedule(int argc, char **argv)
 int cmd_schedule(int argc, char **argv)
 {
     static const struct subcommand commands[] = {
-        {"create", "back up or snapshot a server or volume regularly", create_schedule},
+        {"create", "back up or snapshot a server, volume or share regularly", create_schedule},
         {"list", "list the schedules", list_schedules},
         {"show", "show a schedule", show_schedule},
         {"set", "change a schedule's times or retention", set_schedule},

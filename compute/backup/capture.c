@@ -45,6 +45,8 @@ static int plan_volume(struct attempt *a, const Rs__RecoveryPoint *point, Rs__Re
     if (!rest_is_word(steady, slice_str(volume.status)))
         return error_set(a->err, strncmp(volume.status, "error", 5) == 0 ? -EINVAL : -EAGAIN,
                          "Volume %s has the status %s.", volume.id, volume.status);
+    if (volume.is_blank) /* A restore would be a share that nothing may format. */
+        return error_set(a->err, -EAGAIN, "Share %s has no file system yet.", volume.id);
     part->size = volume.size;
     part->name = (char *)volume.name;
     return 0;

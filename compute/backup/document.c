@@ -114,7 +114,7 @@ static bool is_sound(const Rs__RecoveryDocument *document)
         if (document->networking->routers[i]->router == NULL)
             return false;
     if (s == NULL)
-        return text_is(point->source_type, "volume") && point->n_parts == 1;
+        return rest_is_word("volume share", slice_str(point->source_type)) && point->n_parts == 1;
     return text_is(point->source_type, "server") && s->flavor && s->n_disks <= SERVER_DISKS_MAX &&
            server_root(s);
 }

@@ -82,6 +82,8 @@ int point_authorize(struct rest_call *call, const char *source_type, const char 
 
     if (rest_may(call, action, POLICY_MEMBER) && text_is(source_type, "server"))
         action = "os_compute_api:servers:create_image";
+    if (text_is(source_type, "share") && text_is(method, "snapshot"))
+        action = "share:create_snapshot";
     if (rest_may(call, action, POLICY_MEMBER))
         return 0;
     return rest_fail(call, 403, "Policy doesn't allow %s to be performed.", action);
@@ -92,6 +94,8 @@ static int read_owner(struct rest_call *call, Rs__RecoveryPoint *point)
     struct nova *nova = recovery_of(call)->nova;
     const struct mirror_record *server = mirror_get(&nova->rest.mirror, SERVER, point->source_id);
     bool is_server = text_is(point->source_type, "server");
+    bool is_share = text_is(point->source_type, "share");
+    const char *other = is_share ? "Share" : "Volume";
     struct cinder_volume volume = {0};
     const char *project = NULL, *name = NULL;
 
@@ -99,12 +103,13 @@ static int read_owner(struct rest_call *call, Rs__RecoveryPoint *point)
         project = SERVER_OF(server)->project_id;
         name = SERVER_OF(server)->name;
     } else if (!is_server &&
-               cinder_volume_get(nova->options.cinder, point->source_id, call->arena, &volume) == 0) {
+               cinder_volume_get(nova->options.cinder, point->source_id, call->arena, &volume) == 0 &&
+               volume.is_share == is_share) {
         project = volume.project;
         name = volume.name;
     }
     if (project == NULL || (!call->admin && !text_is(project, call->project)))
-        return rest_fail(call, 404, "%s %s could not be found.", is_server ? "Instance" : "Volume",
+        return rest_fail(call, 404, "%s %s could not be found.", is_server ? "Instance" : other,
                          point->source_id);
     point->project_id = rest_str(call, project);
     point->source_name = rest_str(call, name);
@@ -115,10 +120,13 @@ int point_read_source(struct rest_call *call, Rs__RecoveryPoint *point)
 {
     struct error err = {0};
 
-    if (rest_has(call, "server_id") == rest_has(call, "volume_id"))
-        return rest_fail(call, 400, "Give either server_id or volume_id.");
-    point->source_type = rest_has(call, "server_id") ? "server" : "volume";
-    point->source_id = rest_text(call, rest_has(call, "server_id") ? "server_id" : "volume_id");
+    if (rest_has(call, "server_id") + rest_has(call, "volume_id") + rest_has(call, "share_id") != 1)
+        return rest_fail(call, 400, "Give either server_id or volume_id or share_id.");
+    point->source_type = "server";
+    if (!rest_has(call, "server_id"))
+        point->source_type = rest_has(call, "share_id") ? "share" : "volume";
+    point->source_id =
+        rest_text(call, rest_str(call, arena_printf(call->arena, "%s_id", point->source_type)));
     point->method = rest_has(call, "method") ? rest_text(call, "method") : "backup";
     point->target = rest_text(call, "target");
     point->user_id = rest_str(call, call->who.user_id);

@@ -91,6 +91,7 @@ WAITS int schedule_work(void *recovery, const char *key, uint32_t tries, struct 
 extern const struct rest_routes recovery_point_routes, recovery_file_routes;
 #define SOURCE_FIELDS                                                                                        \
     {.name = "server_id", REST_UUID, REST_NULL}, {.name = "volume_id", REST_UUID, REST_NULL},                \
+        {.name = "share_id", REST_UUID, REST_NULL},                                                          \
         {.name = "method", REST_TEXT, .words = "snapshot backup"},                                           \
     {                                                                                                        \
         .name = "target", REST_TEXT, REST_NULL                                                               \

@@ -43,6 +43,8 @@ static json_t *servers_volumes(const struct recovery *recovery)
 /* A volume that had data before its restore keeps its schedule running. */
 static bool volume_has_data(const struct recovery *recovery, const Rs__CinderVolume *v)
 {
+    if (v->share && v->share->blank)
+        return false;
     if (text_is(v->status, "restoring-backup"))
         return mirror_get(&recovery->rest.mirror, SCHEDULE, v->id) != NULL;
     return !rest_is_word("creating downloading deleting error_deleting", slice_str(v->status));
@@ -63,7 +65,8 @@ static void each_source(const struct recovery *recovery,
         const Rs__CinderVolume *v = MIRROR_MESSAGE(r, Rs__CinderVolume);
         bool has_data = !json_object_get(attached, v->id) && !project_is_gone(recovery, v->project_id) &&
                         volume_has_data(recovery, v);
-        visit(ctx, &(struct source){"volume", v->id, v->name, v->project_id, v->user_id, NULL, has_data});
+        const char *type = v->share ? "share" : "volume";
+        visit(ctx, &(struct source){type, v->id, v->name, v->project_id, v->user_id, NULL, has_data});
     }
     json_decref(attached);
 }

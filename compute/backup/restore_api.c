@@ -124,7 +124,8 @@ static int authorize_restore(struct rest_call *call, const Rs__RecoveryPoint *po
 {
     bool in_place = rest_bool(call, "in_place", false);
     const char *of_server = in_place ? "os_compute_api:servers:rebuild" : "os_compute_api:servers:create";
-    const char *const actions[] = {in_place ? "volume:revert_to_snapshot" : "volume:create",
+    const char *creation = text_is(point->source_type, "share") ? "share:create" : "volume:create";
+    const char *const actions[] = {in_place ? "volume:revert_to_snapshot" : creation,
                                    text_is(point->method, "backup") ? "backup:restore" : NULL,
                                    text_is(point->source_type, "server") ? of_server : NULL};
 
@@ -211,8 +212,10 @@ WAITS static int plan_new(struct rest_call *call, const Rs__RecoveryPoint *point
     if (text_is(point->source_type, "server"))
         return plan_restored_server(call, point, restore);
     if (rest_has(call, "flavor") || rest_has(call, "networks"))
-        return rest_fail(call, 400,
-                         "The recovery point is of a volume, which has no flavor and no networks.");
+        return rest_fail(call, 400, "The recovery point is of a %s, which has no flavor and no networks.",
+                         point->source_type);
+    if (text_is(point->source_type, "share"))
+        restore_add_note(call->arena, restore, "The new share admits nobody until it gets access rules.");
     return 0;
 }
 
@@ -244,6 +247,8 @@ int restore_plan_point(struct rest_call *call, Rs__RecoveryRestore *restore)
 
     if (point == NULL || authorize_restore(call, point))
         return call->status;
+    if (text_is(point->source_type, "share") && rest_bool(call, "in_place", false))
+        return rest_fail(call, 400, "in_place is not supported for a share. Restore it as a new share.");
     if (restore->project_id[0] == '\0')
         restore->project_id = point->project_id;
     if (!text_is(restore->project_id, point->project_id) && !text_is(point->method, "backup"))

@@ -70,7 +70,7 @@ const char *schedule_source_name(const struct recovery *recovery, const Rs__Reco
 
         return r && !text_is(SERVER_OF(r)->vm_state, "soft-delete") ? SERVER_OF(r)->name : NULL;
     }
-    if (text_is(s->source_type, "volume")) {
+    if (rest_is_word("volume share", slice_str(s->source_type))) {
         const struct mirror *cinder = &cinder_rest(recovery->nova->options.cinder)->mirror;
         const struct mirror_record *r = mirror_get(cinder, mirror_kind_of(cinder, "volume/"), s->source_id);
         const Rs__CinderVolume *volume = r ? MIRROR_MESSAGE(r, Rs__CinderVolume) : NULL;
@@ -103,6 +103,8 @@ enum schedule_state schedule_state(const struct recovery *recovery, const Rs__Re
             return SCHEDULE_DISABLED;
         *ret_why = text_is(s->source_type, "server") ? "The server was deleted."
                                                      : "The volume was deleted or transferred.";
+        if (text_is(s->source_type, "share"))
+            *ret_why = "The share was deleted.";
         return SCHEDULE_FAILED;
     }
     if (s->fail_reason[0] == '\0' && has_lost_newest(recovery, s))

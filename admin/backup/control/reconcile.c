@@ -182,6 +182,7 @@ WAITS static int adopt_snapshots(struct pass *p, const Rs__CinderVolume *volume,
         s->project_id = volume->project_id;
         s->volume_id = volume->id;
         s->type_id = volume->type_id;
+        s->of_share = volume->share != NULL;
         s->size = gibibytes(disk->snapshot[i].size);
         s->status = "available";
         s->progress = "100%";
@@ -207,11 +208,11 @@ WAITS static int check_volume(struct pass *p, const struct control_entry *entry)
         return 0;
     if (rc == -ENOENT) {
         v->status = "error";
-        return commit(p, VOLUMES, &v->base, "volume", "missing");
+        return commit(p, VOLUMES, &v->base, v->share ? "share" : "volume", "missing");
     }
     if (rc == 0 && gibibytes(disk.size) > v->size) {
         v->size = gibibytes(disk.size);
-        rc = commit(p, VOLUMES, &v->base, "volume", "resized");
+        rc = commit(p, VOLUMES, &v->base, v->share ? "share" : "volume", "resized");
     }
     return rc ? rc : adopt_snapshots(p, v, &disk);
 }
@@ -339,7 +340,7 @@ WAITS static int adopt_image(struct pass *p, const struct control_entry *entry)
     return rc ? rc : commit(p, IMAGES, &image->base, "image", "adopted");
 }
 
-static char *fitting_type(struct pass *p, char *wanted, bool encrypted)
+static char *fitting_type(struct pass *p, char *wanted, bool encrypted, bool for_share)
 {
     char *best = "";
 
@@ -348,7 +349,7 @@ static char *fitting_type(struct pass *p, char *wanted, bool encrypted)
     KEYSET_EACH(e, &p->records, TYPES) {
         const Rs__CinderType *type = RECORD_UNPACK(&p->arena, rs__cinder_type, e->value);
 
-        if (type && (type->encryption != NULL) == encrypted &&
+        if (type && type->for_shares == for_share && (for_share || (type->encryption != NULL) == encrypted) &&
             (!best[0] || strcmp(type->name, "__DEFAULT__") == 0))
             best = type->id;
     }
@@ -398,7 +399,7 @@ WAITS static int adopt_volume(struct pass *p, const char *id)
         v->created_at = now_us(p);
     }
     v->project_id = project_or_admin(p, v->project_id);
-    v->type_id = fitting_type(p, v->type_id, disk.key.size);
+    v->type_id = fitting_type(p, v->type_id, disk.key.size, v->share != NULL);
     v->policy = stored_policy(p, &disk);
     v->compress = disk.compress;
     v->size = gibibytes(disk.size);
@@ -408,8 +409,10 @@ WAITS static int adopt_volume(struct pass *p, const char *id)
     v->n_attachments = 0;
     v->upload = NULL;
     v->retype = NULL;
+    if (v->share) /* The hint may be older than its files. */
+        v->share->blank = false;
     v->updated_at = now_us(p);
-    rc = commit(p, VOLUMES, &v->base, "volume", readable ? "adopted" : "key-lost");
+    rc = commit(p, VOLUMES, &v->base, v->share ? "share" : "volume", readable ? "adopted" : "key-lost");
     return rc ? rc : adopt_snapshots(p, v, &disk);
 }
 

@@ -186,7 +186,8 @@ WAITS static int list_backups(struct rest_call *call)
         read_time(call, l.newest ? "" : query_text(call, "as_of"), &as_of))
         return call->status;
     if (type[0] && l.kind == NULL)
-        return rest_fail(call, 400, "The type must be server, volume, image, bucket or control-store.");
+        return rest_fail(call, 400,
+                         "The type must be server, volume, share, image, bucket or control-store.");
     rest_bool_parse(http_query(call->rq, "all_tenants"), &all);
     l.entries = arena_array(call->arena, struct backup_entry, 2 * (size_t)l.limit);
     if (l.entries == NULL)

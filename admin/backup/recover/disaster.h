@@ -31,7 +31,7 @@ struct disaster_step {
     bool prepares; /* The thing is still wanted afterwards. */
 };
 extern const struct disaster_step disaster_bucket_steps[], disaster_image_steps[], disaster_volume_steps[],
-    disaster_server_steps[];
+    disaster_share_steps[], disaster_server_steps[];
 
 /* Before a node starts its services: waits while the records are replaced, and restarts the node when that begins. */
 WAITS int disaster_hold(struct cloud *cloud, struct error *err);

@@ -1,4 +1,4 @@
-/* admin/backup/recover/disaster_disks.c - brings back images, volumes and servers.
+/* admin/backup/recover/disaster_disks.c - brings back images, volumes, shares and servers.
  *
  * Each virtual disk is made again under its old ID, from its newest backup that can be read, and then its record gets
  * its old state back. A record whose disk has no such backup is deleted. Its backups are first taken away from retention
@@ -418,6 +418,7 @@ int disaster_volume(struct returning *r)
 }
 
 const struct disaster_step disaster_volume_steps[] = {{"volume", disaster_volume, false}, {0}};
+const struct disaster_step disaster_share_steps[] = {{"share", disaster_volume, false}, {0}};
 
 /* --- Servers. --- */
 

@@ -59,7 +59,7 @@ int disaster_report_lost(struct returning *r, const char *name, const char *why)
     lost.id = (char *)r->id;
     lost.name = (char *)name;
     lost.backup = (char *)r->records_name;
-    if (rest_is_word("volume image", slice_str(r->kind)))
+    if (rest_is_word("volume share image", slice_str(r->kind)))
         lost.record = pb_data(r->saved);
     arena_init(&arena, PROTECTION_ARENA);
     const struct control_compare missing = {.kind = CONTROL_IF_MISSING, .key = key_of(r, DISASTER_LOST, key)};

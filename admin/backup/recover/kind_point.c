@@ -1,4 +1,4 @@
-/* admin/backup/recover/kind_point.c - servers and volumes in the table of kinds. Their backups are recovery points. */
+/* admin/backup/recover/kind_point.c - servers, volumes and shares in the table of kinds. Their backups are recovery points. */
 #include <stdio.h>
 
 #include "admin/backup/recover/disaster.h"
@@ -70,6 +70,13 @@ WAITS static int list_volumes(struct cloud *cloud, const char *project, backup_v
     return list_points(cloud, &backup_kind_volume, project, visit, ctx);
 }
 
+WAITS static int list_shares(struct cloud *cloud, const char *project, backup_visit visit, void *ctx,
+                             struct error *err)
+{
+    (void)err;
+    return list_points(cloud, &backup_kind_share, project, visit, ctx);
+}
+
 static json_t *describe_point(struct rest_call *call, const struct backup_entry *entry)
 {
     return point_json(call, entry->record);
@@ -133,4 +140,16 @@ const struct backup_kind backup_kind_volume = {
     .restore_options = "name to_project in_place",
     .may_delete = may_delete_point,
     .recovery_steps = disaster_volume_steps,
+};
+
+const struct backup_kind backup_kind_share = {
+    .name = "share",
+    .of_projects = true,
+    .list = list_shares,
+    .describe = describe_point,
+    .verify = verify_point,
+    .restore = plan_restore,
+    .restore_options = "name to_project",
+    .may_delete = may_delete_point,
+    .recovery_steps = disaster_share_steps,
 };

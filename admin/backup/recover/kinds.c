@@ -8,7 +8,7 @@
 
 static const struct backup_kind *const kinds[] = {&backup_kind_bucket, &backup_kind_image,
                                                   &backup_kind_volume, &backup_kind_server,
-                                                  &backup_kind_control_store};
+                                                  &backup_kind_share,  &backup_kind_control_store};
 
 const struct backup_kind *backup_kind_at(uint32_t index)
 {

@@ -1,4 +1,4 @@
-/* admin/backup/recover/kinds.h - the table of the kinds of backups: servers, volumes, images, buckets and the control store.
+/* admin/backup/recover/kinds.h - the table of the kinds of backups: servers, volumes, shares, images, buckets and the control store.
  *
  * Each kind keeps its own format and records. The table gives them one list and the same verbs. On the control loop. */
 #ifndef ADMIN_BACKUP_RECOVER_KINDS_H
@@ -49,8 +49,8 @@ struct backup_kind {
     const struct disaster_step *recovery_steps;
 };
 
-extern const struct backup_kind backup_kind_server, backup_kind_volume, backup_kind_image, backup_kind_bucket,
-    backup_kind_control_store;
+extern const struct backup_kind backup_kind_server, backup_kind_volume, backup_kind_share, backup_kind_image,
+    backup_kind_bucket, backup_kind_control_store;
 const struct backup_kind *backup_kind_named(const char *name); /* Or NULL. */
 /* A kind follows those that it uses. NULL: past the last. */
 const struct backup_kind *backup_kind_at(uint32_t index);

@@ -91,7 +91,7 @@ static const char *find_newest_point(struct rest_call *call, const struct backup
         const struct backup_entry *e = &choices[i].entry;
 
         if (choices[i].outcome == CHOICE_FOUND &&
-            (e->kind == &backup_kind_server || e->kind == &backup_kind_volume) &&
+            rest_is_word("server volume share", slice_str(e->kind->name)) &&
             (newest == NULL || e->taken_at > newest->taken_at))
             newest = e;
     }

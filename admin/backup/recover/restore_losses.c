@@ -121,7 +121,7 @@ static void inherit_loss(struct inheriting *h, const struct control_entry *entry
                 arena_printf(&h->arena,
                              LOST_EARLIER "; restore it from its backups, or recover from the records %s",
                              lost->backup));
-    if (strcmp(lost->kind, "volume") == 0)
+    if (strcmp(lost->kind, "volume") == 0 || strcmp(lost->kind, "share") == 0)
         revive_volume(h, lost);
     if (strcmp(lost->kind, "image") == 0)
         revive_image(h, lost);

@@ -165,7 +165,38 @@ static void edit_volume(struct editing *e, const struct control_entry *entry)
         return;
     v->job = RS__CINDER_JOB__CINDER_NOTHING;
     v->status = "error";
-    replace(e, entry->key, &v->base, "volume", e->r->import ? "missing" : "interrupted");
+    replace(e, entry->key, &v->base, v->share ? "share" : "volume", e->r->import ? "missing" : "interrupted");
+}
+
+/* A share that was blank then may hold files now. In another cluster, no host may mount it before its data is back. */
+static void edit_share(struct editing *e, const struct control_entry *entry)
+{
+    Rs__CinderVolume *v = RECORD_UNPACK(&e->arena, rs__cinder_volume, entry->value);
+
+    if (!v || !v->share)
+        return;
+    v->share->blank = false;
+    /* A deletion waits while it is set, and so lets the share service drop the port first. */
+    if ((e->r->import || e->r->recover) && v->job != RS__CINDER_JOB__CINDER_DELETE)
+        v->share->served = false;
+    replace(e, entry->key, &v->base, NULL, NULL);
+}
+
+/* Likewise. A new host may have the name of the lost one. */
+static void edit_share_server(struct editing *e, const struct control_entry *entry)
+{
+    Rs__ShareServer *server = RECORD_UNPACK(&e->arena, rs__share_server, entry->value);
+
+    if (!server)
+        return;
+    server->blank = false;
+    server->generation++;
+    if (e->r->import || e->r->recover) {
+        server->host = "";
+        server->stopped = true;
+        server->leaving = false;
+    }
+    replace(e, entry->key, &server->base, NULL, NULL);
 }
 
 /* The entry may have been restored and used after the backup, so it must not expire. */
@@ -555,6 +586,8 @@ int restore_prepare(struct restore *r)
         rc = restore_want_data(r);
     else
         edit_jobs(&e);
+    edit_each(&e, "cinder/volume/", edit_share);
+    edit_each(&e, "neutron/share/", edit_share_server);
     edit_each(&e, "cinder/bin/", edit_bin_entry);
     if (r->import)
         edit_each(&e, "protect/bucket/", edit_protected_bucket);

@@ -69,7 +69,7 @@ static enum outcome edit_volume(struct wanting *w, void *record)
 
     if (v->job == RS__CINDER_JOB__CINDER_DELETE)
         return KEEP;
-    want(w, "volume", v->id);
+    want(w, v->share ? "share" : "volume", v->id);
     v->job = RS__CINDER_JOB__CINDER_NOTHING;
     v->status = "restoring-backup";
     v->previous_status = v->revert_to = "";

@@ -60,6 +60,7 @@ struct cinder_volume {                   /* All in the arena. */
     const char      *request_id;         /* Of its last job. */
     int64_t          size;               /* GiB. */
     bool             bootable, multiattach, read_only, is_share;
+    bool             is_blank;           /* A share that no host has formatted yet. */
     struct rest_pairs image_metadata;
     uint32_t         attachments;
 };

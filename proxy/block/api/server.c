@@ -18,6 +18,7 @@ int cinder_volume_get(struct cinder *cinder, const char *id, struct arena *arena
         .policy = cinder_volume_policy(v), .request_id = v->request_id, .size = v->size,
         .bootable = v->bootable, .multiattach = v->multiattach, .read_only = strcmp(v->readonly, "True") == 0,
         .image_metadata = PAIRS(v, image_metadata), .attachments = (uint32_t)v->n_attachments, .is_share = v->share != NULL,
+        .is_blank = v->share && v->share->blank,
     };
     return 0;
 }

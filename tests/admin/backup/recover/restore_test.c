@@ -124,6 +124,44 @@ WAITS static void restore__stops_a_revert_and_keeps_a_rehearsal(struct fixture *
     assert_true(last->rehearsal && last->as_of == 7);
 }
 
+WAITS static void prepare_blank_share(struct fixture *f, const Rs__CinderVolume **ret_volume,
+                                      const Rs__ShareServer **ret_server)
+{
+    Rs__ShareSettings share = RS__SHARE_SETTINGS__INIT;
+    Rs__ShareServer server = RS__SHARE_SERVER__INIT;
+    Rs__CinderVolume v = volume_with("s");
+
+    share.blank = share.served = server.blank = true;
+    server.host = "a";
+    v.share = &share;
+    put_record(f, "cinder/volume/s", &v.base);
+    put_record(f, "neutron/share/s", &server.base);
+    assert_int_equal(restore_prepare(&f->r), 0);
+    *ret_volume = RECORD_UNPACK(&f->arena, rs__cinder_volume, value_of(f, "cinder/volume/s"));
+    *ret_server = RECORD_UNPACK(&f->arena, rs__share_server, value_of(f, "neutron/share/s"));
+    assert_false((*ret_volume)->share->blank || (*ret_server)->blank);
+}
+
+WAITS static void recovery__keeps_hosts_off_a_share(struct fixture *f)
+{
+    const Rs__CinderVolume *v;
+    const Rs__ShareServer *server;
+
+    prepare_blank_share(f, &v, &server);
+    assert_true(value_of(f, DISASTER_WANTED "share/s").size);
+    assert_true(!v->share->served && server->stopped && !server->host[0]);
+}
+
+WAITS static void restore__lets_no_share_be_formatted(struct fixture *f)
+{
+    const Rs__CinderVolume *v;
+    const Rs__ShareServer *server;
+
+    f->r.recover = false;
+    prepare_blank_share(f, &v, &server);
+    assert_true(v->share->served && !server->stopped);
+}
+
 WAITS static void store__is_replaced_only_on_request_and_kept(struct fixture *f)
 {
     assert_int_equal(restore_write_store(&f->r), 0);
@@ -184,10 +222,13 @@ static void run_in_loop(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        IN_LOOP(recovery__wants_the_data_and_keeps_the_time), IN_LOOP(recovery__takes_up_earlier_losses),
-        IN_LOOP(restore__stops_a_revert_and_keeps_a_rehearsal),
-        IN_LOOP(store__is_replaced_only_on_request_and_kept), IN_LOOP(source__says_what_is_lacking)};
+    const struct CMUnitTest tests[] = {IN_LOOP(recovery__wants_the_data_and_keeps_the_time),
+                                       IN_LOOP(recovery__takes_up_earlier_losses),
+                                       IN_LOOP(recovery__keeps_hosts_off_a_share),
+                                       IN_LOOP(restore__lets_no_share_be_formatted),
+                                       IN_LOOP(restore__stops_a_revert_and_keeps_a_rehearsal),
+                                       IN_LOOP(store__is_replaced_only_on_request_and_kept),
+                                       IN_LOOP(source__says_what_is_lacking)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
