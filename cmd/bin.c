@@ -49,7 +49,8 @@ static int list_entries(int argc, char **argv)
 {
     return recovery_list_with(
         &entries, "evicted", "ringstack bin list",
-        "List the project's deleted servers and volumes, the newest first." RECOVERY_LOGIN, argc, argv);
+        "List the project's deleted servers, volumes and shares, the newest first." RECOVERY_LOGIN, argc,
+        argv);
 }
 
 /* --- Restoring. --- */
@@ -94,13 +95,13 @@ static int restore_entry(int argc, char **argv)
         RECOVERY_JSON(c),
         CLI_END};
 
-    c.command = (struct cli_command){
-        "ringstack bin restore",
-        "Bring back a deleted volume, or a deleted server with its volumes, by name or ID." RECOVERY_LOGIN,
-        "ENTRY",
-        1,
-        1,
-        options};
+    c.command = (struct cli_command){"ringstack bin restore",
+                                     "Bring back a deleted volume or share, or a deleted server with its "
+                                     "volumes, by name or ID." RECOVERY_LOGIN,
+                                     "ENTRY",
+                                     1,
+                                     1,
+                                     options};
     int status = recovery_begin(&c, argc, argv);
     if (status >= 0)
         return status;
@@ -245,8 +246,8 @@ static int turn_off(int argc, char **argv)
 int cmd_bin(int argc, char **argv)
 {
     static const struct subcommand commands[] = {
-        {"list", "list the deleted servers and volumes", list_entries},
-        {"restore", "bring a server or volume back", restore_entry},
+        {"list", "list the deleted servers, volumes and shares", list_entries},
+        {"restore", "bring a server, volume or share back", restore_entry},
         {"empty", "erase entries before they expire", empty_bin},
         {"status", "show whether the bin is on", show_status},
         {"on", "turn the bin on", turn_on},

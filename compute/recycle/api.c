@@ -157,7 +157,7 @@ static int check_restore(struct rest_call *call, const Rs__BinEntry *entry, cons
     if (!entry->server && !entry->volume)
         return rest_fail(call, 409, "A later release made this entry.");
     if (entry->volume && rest_has(call, "networks"))
-        return rest_fail(call, 400, "The entry is a volume, which has no networks.");
+        return rest_fail(call, 400, "The entry is a %s, which has no networks.", entry->type);
     if (project_is_gone(recovery_of(call), project))
         return rest_fail(
             call, 409, "Project %s does not exist. Restore into another one, with --project or 'project_id'.",

@@ -101,9 +101,10 @@ WAITS static int restore_volumes(struct restoring *r, bool only_check)
 {
     const struct bin_volumes volumes = {r->volume_ids, r->volume_count, r->entry->project_id,
                                         r->project,    r->notes,        only_check};
+    const char *action = r->entry->volume && r->entry->volume->share ? "share:create" : "volume:create";
 
-    if (r->volume_count && !rest_may(r->call, "volume:create", POLICY_MEMBER))
-        return rest_fail(r->call, 403, "Policy doesn't allow volume:create to be performed.");
+    if (r->volume_count && !rest_may(r->call, action, POLICY_MEMBER))
+        return rest_fail(r->call, 403, "Policy doesn't allow %s to be performed.", action);
     return bin_restore_volumes(r->nova->options.cinder, &volumes, &r->err);
 }
 

@@ -89,7 +89,7 @@ static int move_to_bin(struct rest_call *call)
     disk.policy = r->disk.policy;
     entry.project_id = v->project_id;
     entry.name = v->name;
-    entry.type = "volume";
+    entry.type = v->share ? "share" : "volume";
     entry.size = v->size;
     entry.disks = disks;
     entry.n_disks = 1;
