@@ -19,7 +19,7 @@
 #include "cmd/client.h"
 
 enum { PASSWORD_BYTES = 18, GIB_SHIFT = 30 };
-enum service { COMPUTE, VOLUME, NETWORK, BALANCER, OBJECTS, IMAGE, IDENTITY };
+enum service { COMPUTE, VOLUME, NETWORK, BALANCER, SHARE, OBJECTS, IMAGE, IDENTITY };
 
 static const struct {
     const char *type, *version;
@@ -29,6 +29,7 @@ static const struct {
     [VOLUME] = {"volumev3", "", "/os-quota-sets", "quota_set"},
     [NETWORK] = {"network", "/v2.0", "/quotas", "quota"},
     [BALANCER] = {"load-balancer", "/v2", "/lbaas/quotas", "quota"},
+    [SHARE] = {"sharev2", "", "/quota-sets", "quota_set"},
     [OBJECTS] = {.type = "object-store", .version = ""},
     [IMAGE] = {.type = "identity", .version = "/v3"}, /* Glance's quotas are Keystone's limits. */
     [IDENTITY] = {.type = "identity", .version = "/v3"},
@@ -50,6 +51,11 @@ static const struct {
     {"gigabytes", VOLUME, "gigabytes", "quota: volumes and snapshots, in GiB"},
     {"backups", VOLUME, "backups", "quota: volume backups"},
     {"backup-gigabytes", VOLUME, "backup_gigabytes", "quota: volume backups, in GiB"},
+    {"shares", SHARE, "shares", "quota: shares"},
+    {"share-gigabytes", SHARE, "gigabytes", "quota: shares, in GiB"},
+    {"share-snapshots", SHARE, "snapshots", "quota: snapshots of shares"},
+    {"share-snapshot-gigabytes", SHARE, "snapshot_gigabytes", "quota: snapshots of shares, in GiB"},
+    {"share-networks", SHARE, "share_networks", "quota: share networks"},
     {"networks", NETWORK, "network", "quota: networks"},
     {"subnets", NETWORK, "subnet", "quota: subnets"},
     {"ports", NETWORK, "port", "quota: ports"},

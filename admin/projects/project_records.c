@@ -12,9 +12,10 @@
 #include "proto/cinder_backup.pb-c.h"
 #include "proto/network.pb-c.h"
 #include "control/mirror.h"
+#include "proxy/block/api/backups.h"
 #include "proxy/secret/barbican.h"
 
-enum service { NOVA, CINDER, GLANCE, NEUTRON, OCTAVIA, BARBICAN, RECOVERY };
+enum service { NOVA, CINDER, GLANCE, NEUTRON, OCTAVIA, BARBICAN, RECOVERY, MANILA };
 
 /* Each stage waits for the one before: nothing is pulled from under a running server. */
 enum stage { FIRST, AFTER_SERVERS, LAST };
@@ -62,10 +63,10 @@ bool project_round_over(struct project_round *round)
 static struct rest *rest_of(struct cloud *cloud, enum service service)
 {
     struct rest *const all[] = {
-        nova_rest(cloud->services->nova),        cinder_rest(cloud->services->cinder),
-        glance_rest(cloud->services->glance),    neutron_rest(cloud->services->neutron),
-        octavia_rest(cloud->services->octavia),  barbican_rest(cloud->services->barbican),
-        recovery_rest(cloud->services->recovery)};
+        nova_rest(cloud->services->nova),         cinder_rest(cloud->services->cinder),
+        glance_rest(cloud->services->glance),     neutron_rest(cloud->services->neutron),
+        octavia_rest(cloud->services->octavia),   barbican_rest(cloud->services->barbican),
+        recovery_rest(cloud->services->recovery), manila_rest(cloud->services->manila)};
 
     return all[service];
 }
@@ -124,6 +125,17 @@ WAITS static int delete_volume(struct step *step)
     bool failed = strcmp(record_text(step->record, "status"), "error_deleting") == 0;
 
     return ask(step, "DELETE", failed ? "?force=true" : "", NULL);
+}
+
+/* No API shows it. As a rule it has gone with its recovery point. */
+WAITS static int delete_share_backup(struct step *step)
+{
+    struct error err = {0};
+    int rc = cinder_backup_drop(step->round->cloud->services->cinder, step->id, &err);
+
+    if (rc == 0 || rc == -EAGAIN)
+        return 0;
+    return rest_fail(step->caller, rc == -EINVAL ? 400 : 503, "%s", err.text[0] ? err.text : error_text(rc));
 }
 
 WAITS static int delete_volume_group(struct step *step)
@@ -209,6 +221,10 @@ static const struct kind kinds[] = {
     {"floating IP", NEUTRON, FIRST, "floatingip/", "/floatingips", NULL, stop_floating_ip},
     {"server", NOVA, FIRST, "server/", "/servers", NULL, NULL},
     {"server group", NOVA, AFTER_SERVERS, "group/", "/os-server-groups", NULL, NULL},
+    {"share backup", MANILA, AFTER_SERVERS, "backup/", NULL, delete_share_backup, NULL},
+    {"share snapshot", MANILA, AFTER_SERVERS, "snapshot/", "/snapshots", NULL, NULL},
+    {"share", MANILA, AFTER_SERVERS, "volume/", "/shares", NULL, NULL},
+    {"share network", MANILA, AFTER_SERVERS, "share-network/", "/share-networks", NULL, NULL},
     {"volume backup", CINDER, AFTER_SERVERS, "backup/", "/backups", NULL, NULL},
     {"volume transfer", CINDER, AFTER_SERVERS, "transfer/", "/volume-transfers", NULL, NULL},
     {"volume attachment", CINDER, AFTER_SERVERS, "attachment/", "/attachments", NULL, NULL},
@@ -253,6 +269,8 @@ static const struct kind kinds[] = {
 
 static const struct mirror *mirror_of(struct cloud *cloud, const struct kind *kind)
 {
+    if (kind->service == MANILA)
+        return &rest_of(cloud, CINDER)->mirror;
     return &rest_of(cloud, kind->service == OCTAVIA ? NEUTRON : kind->service)->mirror;
 }
 
@@ -261,9 +279,11 @@ static const char *owner_field(const struct kind *kind)
     return kind->service == GLANCE ? "owner" : "project_id";
 }
 
-/* The ports of DHCP, gateways and floating IPs come and go with what they serve. */
+/* The ports of DHCP, gateways, floating IPs and shares come and go with what they serve. */
 static bool is_implied(const struct kind *kind, const ProtobufCMessage *record)
 {
+    if (kind->delete == delete_port && record_text(record, "share_id")[0])
+        return true;
     return kind->delete == delete_port && !is_interface(record) &&
            rest_is_word("network:dhcp network:router_gateway network:floatingip",
                         slice_str(record_text(record, "device_owner")));
@@ -278,6 +298,13 @@ static bool is_protected_backup(const ProtobufCMessage *record)
            ((const Rs__CinderBackup *)record)->protection;
 }
 
+/* Volumes and shares have the same kinds of records. */
+static bool is_of_other_service(const struct kind *kind, const struct mirror_record *record)
+{
+    return (kind->service == CINDER && cinder_api.hides(record)) ||
+           (kind->service == MANILA && manila_api.hides(record));
+}
+
 static const struct mirror_record *next_of(struct cloud *cloud, const struct kind *kind, const char *project,
                                            const struct mirror_record *record)
 {
@@ -286,7 +313,8 @@ static const struct mirror_record *next_of(struct cloud *cloud, const struct kin
 
     do
         record = mirror_by(mirror, number, owner_field(kind), project, record);
-    while (record && (is_implied(kind, record->message) || is_protected_backup(record->message)));
+    while (record && (is_implied(kind, record->message) || is_protected_backup(record->message) ||
+                      is_of_other_service(kind, record)));
     return record;
 }
 
@@ -429,7 +457,7 @@ void project_records_delete_last(struct project_round *round)
     static const struct kind settings[] = {
         {.service = NOVA, .path = "/os-quota-sets"},   {.service = CINDER, .path = "/os-quota-sets"},
         {.service = CINDER, .path = "/default-types"}, {.service = NEUTRON, .path = "/quotas"},
-        {.service = OCTAVIA, .path = "/lbaas/quotas"},
+        {.service = OCTAVIA, .path = "/lbaas/quotas"}, {.service = MANILA, .path = "/quota-sets"},
     };
     struct arena arena;
 
