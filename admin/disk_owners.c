@@ -22,12 +22,13 @@ void disk_owners_each(const struct cloud *cloud, void (*fn)(void *arg, const str
 
     for (; r; r = r->after) {
         const Rs__CinderVolume *volume = MIRROR_MESSAGE(r, Rs__CinderVolume);
-        fn(arg, &(struct disk_owner){volume->id, volume->project_id, volume->name, NULL});
+        fn(arg,
+           &(struct disk_owner){volume->id, volume->project_id, volume->name, NULL, volume->share != NULL});
     }
     for (r = services->nova ? find_first_record(nova_rest(services->nova), "server/") : NULL; r;
          r = r->after) {
         const Rs__NovaServer *server = MIRROR_MESSAGE(r, Rs__NovaServer);
-        struct disk_owner owner = {server->rescue_disk, server->project_id, server->name, server->id};
+        struct disk_owner owner = {server->rescue_disk, server->project_id, server->name, server->id, false};
 
         if (owner.disk_id[0])
             fn(arg, &owner);

@@ -2,13 +2,16 @@
 #ifndef ADMIN_DISK_OWNERS_H
 #define ADMIN_DISK_OWNERS_H
 
+#include <stdbool.h>
+
 struct cloud;
 
 /* The texts are borrowed until the next wait. */
 struct disk_owner {
     const char *disk_id, *project_id;
     const char *name;      /* Of the volume, or of the server. */
-    const char *server_id; /* NULL for a volume. */
+    const char *server_id; /* NULL for a volume or a share. */
+    bool is_share;
 };
 
 /* Calls 'fn', which must not wait, for each volume and for each of the servers' own disks. */

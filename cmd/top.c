@@ -44,6 +44,8 @@ static void print_name(FILE *out, const json_t *row)
 
     if (string_of(row, "server_id")[0])
         fputs("disk of server ", out);
+    if (string_of(row, "share_id")[0])
+        fputs("share ", out);
     print_plain(out, name[0] ? name : "(unknown)");
     if (string_of(row, "project")[0]) {
         fputs(" (", out);

@@ -15,6 +15,8 @@ static const struct {
     {"OBJECT GiB", "object_bytes", 1},
     {"VOLUMES", "volumes", 0},
     {"VOLUME GiB", "volume_gib", 1 << 30},
+    {"SHARES", "shares", 0},
+    {"SHARE GiB", "share_gib", 1 << 30},
     {"IMAGES", "images", 0},
     {"IMAGE GiB", "image_mib", 1 << 20},
     {"SERVERS", "servers", 0},

@@ -190,7 +190,9 @@ static void add_records(json_t *list, const struct services *s, const struct res
             continue;
         activity_set(job, "name", slice_str(record_text(r->message, "name")));
         activity_set(job, "project_id", slice_str(owner));
-        add(list, action, record_text(r->message, "id"), job);
+        bool of_share = rest->api->hides && rest->api->hides(r);
+        add(list, of_share && strcmp(action, "volume") == 0 ? "share" : action, record_text(r->message, "id"),
+            job);
     }
 }
 

@@ -116,6 +116,8 @@ static void name_volume(void *arg, const struct disk_owner *owner)
     name_subject(arg, row, owner->project_id, owner->disk_id, owner->name);
     if (owner->server_id)
         set_text(row, "server_id", owner->server_id);
+    if (owner->is_share)
+        set_text(row, "share_id", owner->disk_id);
 }
 
 static const char *find_image_name(const struct cloud *cloud, const char *id)

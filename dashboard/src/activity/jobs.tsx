@@ -31,6 +31,7 @@ const kinds: Record<string, Kind> = {
     server: { word: 'server', cancel: { text: 'jobs.migrationText', may: isAdmin, run: abortMigration } },
     image: { word: 'image' },
     volume: { word: 'volume' },
+    share: { word: 'jobs.share' },
     snapshot: { word: 'snapshot' },
     backup: {
         word: 'jobs.backup',
