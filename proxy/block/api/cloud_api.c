@@ -270,12 +270,12 @@ static json_t *host_row(struct rest_call *call, const char *project)
     int64_t volumes = 0, volume_gb = 0, snapshots = 0, snapshot_gb = 0;
 
     for (const struct mirror_record *r = call->mirror->first[VOLUME]; r; r = r->after) {
-        bool counts = project == NULL || strcmp(VOLUME_OF(r)->project_id, project) == 0;
+        bool counts = !rest_hides(call, r) && (project == NULL || strcmp(VOLUME_OF(r)->project_id, project) == 0);
         volumes += counts;
         volume_gb += counts ? VOLUME_OF(r)->size : 0;
     }
     for (const struct mirror_record *r = call->mirror->first[SNAPSHOT]; r; r = r->after) {
-        bool counts = project == NULL || strcmp(SNAPSHOT_OF(r)->project_id, project) == 0;
+        bool counts = !rest_hides(call, r) && (project == NULL || strcmp(SNAPSHOT_OF(r)->project_id, project) == 0);
         snapshots += counts;
         snapshot_gb += counts ? SNAPSHOT_OF(r)->size : 0;
     }

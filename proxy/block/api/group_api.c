@@ -294,7 +294,7 @@ static int add(struct rest_call *call, const struct mirror_record *group_record,
     const struct mirror_record *record = mirror_get(call->mirror, VOLUME, id);
     Rs__CinderVolume           *volume = record ? rest_copy(call, record) : NULL;
 
-    if (volume == NULL || strcmp(volume->project_id, group->project_id) != 0)
+    if (volume == NULL || volume->share || strcmp(volume->project_id, group->project_id) != 0)
         return rest_fail(call, 400, "Invalid volume: Cannot add volume %s to group %s because volume cannot be found.", id, group->id);
     if (strcmp(volume->group_id, group->id) == 0)
         return 0;
