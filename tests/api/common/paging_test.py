@@ -75,6 +75,21 @@ def test_cinder(admin, members):
         check((usage['volumes']['in_use'], usage['gigabytes']['in_use']) == (len(ids), 2 * len(ids)), usage)
 
 
+def test_manila(admin, members):
+    """Shares have the records of volumes, so each list has to pass over the other's."""
+    api, made = members[1].at(3), []
+    network = members[1].at(4).ok(200, 'GET', '/v2.0/networks?tenant_id=' + members[1].own)['networks'][0]['id']
+    volumes = walk(api, '/v3/volumes', 'volumes', '')
+    for name in NAMES * 2 + ['red']:
+        share = {'size': 1, 'name': name, 'share_network_id': network}
+        made.insert(0, (api.ok(200, 'POST', '/share/v2/shares', {'share': share})['share']['id'], name))
+    check(walk(api, '/v3/volumes', 'volumes', '') == volumes)
+    for caller, query, wanted in ((api, '', made), (api, 'name=red', [one for one in made if one[1] == 'red']),
+                                  (admin.at(3), 'all_tenants=1', made), (members[0].at(3), '', [])):
+        pages = (caller.ok(200, 'GET', f'/share/v2/shares?limit=3&offset={offset}&{query}') for offset in (0, 3, 6))
+        check([share['id'] for page in pages for share in page['shares']] == [id for id, _ in wanted], query)
+
+
 def test_glance(admin, members):
     made = []
     for member in rng.choices(members, (6, 1, 1), k=40):
@@ -99,7 +114,7 @@ def main():
             project = admin.make('project', name)
             members.append(admin.member_with('member', 'project', project, name))
             members[-1].own = project
-        for test in test_neutron, test_cinder, test_glance:
+        for test in test_neutron, test_cinder, test_manila, test_glance:
             with report.test(f'paging: {test.__name__[5:]} lists are complete and ordered'):
                 test(admin, members)
         with report.test('paging: keystone lists are complete and ordered'):

@@ -17,6 +17,7 @@ create_port:mac_address: "!"
 create_network:shared: role:member
 create_subnet: rule:admin_or_network_owner
 delete_metadef_tag: "!"
+share_network:create: "!"
 object_store:write: role:member and not role:guest
 no_such_action: "@"
 '''
@@ -34,6 +35,9 @@ def test_file(cloud, admin):
         ann.at(3).ok(403, 'POST', '/v3/snapshots', {'snapshot': {'volume_id': volume}})
         for kind, status in ('tags', 403), ('objects', 404):
             check(admin.at(2).raw('DELETE', f'/v2/metadefs/namespaces/n/{kind}/x')[0] == status, kind)
+    with report.test('policy: it governs the share service too'):
+        check('share_network:create' in json.dumps(ann.at(3).ok(403, 'POST', '/share/v2/share-networks',
+                                                                {'share_network': {}})))
     with report.test('policy: it governs the object store too'):
         guest = admin.member_with('member', 'project', project, 'guest')
         admin.ok(204, 'PUT', f'/v3/projects/{project}/users/{guest.user}/roles/{admin.make("role", "guest")}')

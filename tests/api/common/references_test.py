@@ -7,7 +7,7 @@ import os
 import random
 import re
 
-from testkit.cloud import Cloud, Report, check
+from testkit.cloud import Cloud, Report, check, until
 from testkit.keystone import Session
 from testkit.tenant import Caller
 
@@ -147,6 +147,20 @@ with Cloud('--no-compute') as cloud:
             check(world.step(('neutron', 'DELETE', GBP + 'l2_policies/' + l2['id']))[0] == 204)
             check(world.step(('neutron', 'GET', '/v2.0/networks/' + owner['network_id']))[0] == status)
         check(world.step(('neutron', 'DELETE', GBP + 'l3_policies/' + l3['id']))[0] == 204)
+
+    with report.test("a network stays while a share has a port on it, and so does that port"):
+        network = make('network')['id']
+        make('subnet', network_id=network, ip_version=4, cidr='172.21.0.0/24')
+        share = world.api.do('manila', 'POST', '/v2/shares', {'share': {'size': 1, 'share_network_id': network}})
+        path, ports = '/v2/shares/' + share['share']['id'], '/v2.0/ports?device_owner=manila:share'
+        until('no host takes it', lambda: world.api.do('manila', 'GET', path)['share']['status'] == 'error')
+        world.records = world.read()
+        port, = world.list('neutron', ports)
+        for held in 'networks/' + network, 'ports/' + port['id'], 'security-groups/' + port['security_groups'][0]:
+            check(world.step(('neutron', 'DELETE', '/v2.0/' + held))[0] == 409, held)
+        world.api.do('manila', 'DELETE', path)
+        until('its port stays', lambda: not world.list('neutron', ports))
+        check(world.step(('neutron', 'DELETE', '/v2.0/networks/' + network))[0] == 204)
 
     with report.test(f'{STEPS} random requests of seed {SEED}'):
         outcomes = collections.Counter()

@@ -40,6 +40,9 @@ with report.test('doctor: a port in use'):
 with report.test('doctor: missing packages'):
     finds('packages', 'error', 'install dnsmasq-base', setup='mount -t tmpfs none /usr/sbin')
     finds('smart', 'warning', 'install smartmontools', setup='mount -t tmpfs none /usr/sbin')
+    finds('packages', 'warning', 'install e2fsprogs', setup='mount -t tmpfs none /usr/sbin')
+    finds('packages', 'warning', 'install nfs-ganesha-vfs',
+          setup='mount -t tmpfs none /usr/lib/x86_64-linux-gnu/ganesha')
     finds('packages', 'warning', 'install ovmf', setup='mount -t tmpfs none /usr/share/OVMF')
 with report.test("doctor: Secure Boot without Microsoft's certificates of 2023"):
     finds('firmware', 'warning', 'secure-boot-certificates',

@@ -10,9 +10,11 @@ from testkit.cloud import TOP, check
 SHARED = {'metadata': 'key', 'tags': 'tag', 'encryption': 'encryption_key_id', **dict.fromkeys(
     'types extra_specs extensions group_types schemas metadefs stores namespaces objects properties resource_types '
     'rule-types flavors os-extra_specs ips os-volume_attachments os-interface regions '
-    'registered_limits implies download'.split(), 'x')}
-# Resources that this test cannot make; other tests cover them (cinder_test.py, keystone_test.py, federation_test.py).
-ABSENT = {'messages', 'authorize', 'access_tokens', 'identity_providers', 'protocols'}
+    'registered_limits implies download quota-class-sets'.split(), 'x')}
+# Resources that this test cannot make; other tests cover them (cinder_test.py, keystone_test.py, federation_test.py,
+# share_operations_test.py).
+ABSENT = {'messages', 'authorize', 'access_tokens', 'identity_providers', 'protocols', 'manila/snapshots',
+          'share-access-rules'}
 PLAIN = {'text': 'x', 'uuid': str(uuid.UUID(int=1, version=4)), 'bool': False, 'object': {}, 'array': [], 'any': 'x'}
 
 
@@ -60,5 +62,6 @@ def path_of(route, tenant):
             own = tenant.id_of(route['service'], before)
             owned |= bool(own) and before != 'roles'
             parts[i] = own or SHARED.get(before) or PLAIN['uuid']
-            check(own or before in SHARED or before in ABSENT or route['operators'], f'no resource for {route["path"]}')
+            absent = ABSENT & {before, f'{route["service"]}/{before}'}
+            check(own or before in SHARED or absent or route['operators'], f'no resource for {route["path"]}')
     return '/'.join(parts), owned

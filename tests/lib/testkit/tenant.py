@@ -8,9 +8,10 @@ from testkit.cloud import check, until
 from testkit.personas import Keystone
 
 RANKS = {'keystone': 0, 'glance': 2, 'cinder': 3, 'neutron': 4, 'nova': 5, 'placement': 6, 'octavia': 7,
-         'barbican': 7}
+         'barbican': 7, 'manila': 3}
+ROOTS = {'barbican': '/key-manager', 'manila': '/share'}
 IDLE_S = 60   # The servers close a connection that was idle for 75 s.
-VERSIONS = {'cinder': 'volume latest', 'nova': 'compute 2.60'}
+VERSIONS = {'cinder': 'volume latest', 'nova': 'compute 2.60', 'manila': 'shared-file-system latest'}
 
 
 class Caller:
@@ -33,7 +34,7 @@ class Caller:
             headers['Content-Type'] = 'application/openstack-images-v2.1-json-patch'
         if body == b'data':
             headers['Content-Type'] = 'application/octet-stream'
-        path = '/key-manager' + path if service == 'barbican' else path
+        path = ROOTS.get(service, '') + path
         self.connections[service].request(method, path, body if body in (None, b'data') else json.dumps(body), headers)
         answer = self.connections[service].getresponse()
         return answer.status, answer.read().decode(errors='replace')
@@ -64,6 +65,7 @@ class Tenant:
         self.add_firewalls()
         self.add_group_policy()
         self.add_balancers()
+        self.add_shares()
         self.add_servers()
 
     def make(self, service, path, member, also=(), by=None, **fields):
@@ -203,6 +205,17 @@ class Tenant:
                            ('container', {'name': self.name, 'type': 'generic'})):
             made = self.member.do('barbican', 'POST', f'/v1/{kind}s', body)
             self.ids[f'barbican/{kind}s'] = made[kind + '_ref'].rsplit('/', 1)[1]
+
+    def add_shares(self):
+        """No host serves it, so it can have no snapshots and no access rules."""
+        network = self.make('manila', '/v2/share-networks', 'share_network', name=self.name,
+                            neutron_net_id=self.ids['neutron/networks'])
+        path = '/v2/shares/' + self.make('manila', '/v2/shares', 'share', name=self.name, size=1, share_proto='NFS',
+                                         share_network_id=network, metadata={'key': 'value'})
+        until('no host takes it', lambda: self.member.do('manila', 'GET', path)['share']['status'] == 'error')
+        location, = self.member.do('manila', 'GET', path + '/export_locations')['export_locations']
+        subnet, = self.member.do('manila', 'GET', f'/v2/share-networks/{network}/subnets')['share_network_subnets']
+        self.ids |= {'export_locations': location['id'], 'manila/subnets': subnet['id'], 'quota-sets': self.project}
 
     def add_servers(self):
         self.flavor = self.member.do('nova', 'GET', '/v2.1/flavors')['flavors'][0]['id']
