@@ -203,6 +203,8 @@ static int refuse_action(struct rest_call *call)
 
 static int refuse_soft_delete(struct rest_call *call)
 {
+    if (find_share(call) == NULL)
+        return call->status;
     return rest_fail(call, 400, "%s is not supported. A deleted share goes to the cloud's recycle bin.", call->route->member);
 }
 
