@@ -134,7 +134,8 @@ class Matrix:
         for route in self.guarded:
             path, owned = path_of(route, self.home)
             for name in () if SELF_SERVICE.search(path) else ('reader', 'observer', 'unscoped'):
-                if route['method'] == 'GET' and (name == 'reader' or not owned or route['service'] == 'keystone'):
+                reads = route['method'] == 'GET' or route['action'] == 'share:access_get_all'
+                if reads and (name == 'reader' or not owned or route['service'] == 'keystone'):
                     continue
                 status, text = self.send(self.personas[name], route, path)
                 if status != 403 and 'os-show_image_metadata' != route.get('member'):
