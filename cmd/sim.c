@@ -150,7 +150,7 @@ static const char *const mutants_by_name[] = {
     "outage-third-copy", "outage-cleans-all",
     "room-without-witness", "room-not-sidelined", "witness-fickle", "witness-forgets", "witness-journal", "room-stand-ins",
     "room-no-relay", "room-row-unawaited", "room-own-witnesses", "room-mass-failure",
-    "room-accuses", "room-votes-equal", "room-caught-up-early", "room-vouched-for", "room-rebuilt",
+    "room-accuses", "room-votes-equal", "room-caught-up-early", "room-vouched-for", "room-rebuilt", "read-awaits-silent",
 };
 
 struct options {

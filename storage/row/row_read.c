@@ -7,6 +7,7 @@
  * settled by prepare and accept under a new ballot. */
 #include "base/rpc_congestion.h"
 #include "base/counter.h"
+#include "base/mutant.h"
 #include "storage/device/mutant.h"
 #include "storage/row/row_pieces.h"
 
@@ -173,6 +174,8 @@ WAITS static int collect(struct reading *r, int64_t deadline)
             return -E_UNAVAILABLE;
         if (!advance(r) && state == ROW_QUERY_DIFFER && r->open == 0)
             return 0;
+        if (state == ROW_QUERY_DIFFER && late == deadline && !named_mutant("read-awaits-silent"))
+            late = settle > r->now ? settle : r->now;   /* The quorum's last answer came after all were asked. */
         rc = rpc_fan_next(&r->fan, late < deadline ? late : deadline, &reply);
         if (rc == -ENOENT)
             r->open = 0;
