@@ -3,6 +3,7 @@
 #define COMPUTE_SERVER_HOST_SHUTDOWN_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 struct nova;
 

@@ -68,6 +68,8 @@ static int list(struct rest_call *call)
                                        .field_count = REST_COUNT(fields),
                                        .show = show_listed};
 
+    if (share_refuse_filters(call, "created_since created_before security_service_id network_type segmentation_id cidr ip_version"))
+        return call->status;
     return rest_list(call, &networks);
 }
 

@@ -53,6 +53,7 @@ WAITS int share_delegate(struct rest_call *call, rest_handler handler, json_t *b
 void *share_pending(struct rest_call *call, int kind);
 /* Fails with 400 if the body sets one of these members, which blanks part. */
 int share_refuse(struct rest_call *call, const char *members);
+int share_refuse_filters(struct rest_call *call, const char *names); /* Likewise, if the query has one. */
 
 /* type_api.c */
 WAITS int share_type_ensure_default(struct manila *manila);

@@ -55,6 +55,14 @@ int share_refuse(struct rest_call *call, const char *members)
     return 0;
 }
 
+int share_refuse_filters(struct rest_call *call, const char *names)
+{
+    for (const struct http_query *q = call->rq->query; q < call->rq->query + call->rq->query_count; q++)
+        if (q->value.size && rest_is_word(names, q->name))
+            return rest_fail(call, 400, "The filter %.*s is not supported.", (int)q->name.size, (const char *)q->name.data);
+    return 0;
+}
+
 /* --- Quotas. --- */
 
 static const struct rest_quota quotas[] = {
@@ -151,11 +159,10 @@ static int list_zones(struct rest_call *call)
 static int list_messages(struct rest_call *call)
 {
     struct slice wanted = http_query(call->rq, "resource_id");
-    json_t *messages = NULL;
 
-    if (http_query(call->rq, "created_since").size || http_query(call->rq, "created_before").size)
-        return rest_fail(call, 400, "The filters created_since and created_before are not supported.");
-    messages = json_array();
+    if (share_refuse_filters(call, "created_since created_before"))
+        return call->status;
+    json_t *messages = json_array();
     for (const struct mirror_record *r = NULL; (r = mirror_owned(call->mirror, VOLUME, call->project, r));) {
         const Rs__CinderVolume *v = VOLUME_OF(r);
 

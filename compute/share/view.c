@@ -220,7 +220,5 @@ int share_list(struct rest_call *call)
         .ignored = "status share_network_id host share_group_id share_server_id export_location_id "
                    "export_location_path is_public is_soft_deleted"};
 
-    if (http_query(call->rq, "extra_specs").size)
-        return rest_fail(call, 400, "The filter extra_specs is not supported. Use share_type_id.");
-    return rest_list(call, &list);
+    return share_refuse_filters(call, "extra_specs") ?: rest_list(call, &list);
 }

@@ -297,7 +297,7 @@ static void rooms__each_has_two_rows_whatever_their_sizes(void **state)
         create(&c, 5, BUILDER_OVERLOAD_AUTO);
         for (unsigned room = 0; room < ROOMS; room++)
             for (unsigned host = 0; host < hosts[i][room]; host++)
-                add_host(&c, 1, room + 1, 2, 100 * (room + 1));
+                add_host(&c, 1, room + 1, 3, 100 * (room + 1));
         struct ring *before = converge(&c);
         assert_false(ring_find_rooms(before, zone));
         assert_true(ring_needs_zone(before, 2, 1, 1) || ring_needs_zone(before, 2, 1, 2));

@@ -146,6 +146,7 @@ class Lab(ShareLab):
         act(400, '100 bits', 'allow_access', access_type='ip', access_to='2001:db8::/100')
         act(400, 'exists', 'allow_access', access_type='ip', access_to='10.5.0.0/24')
         self.refuses(400, 'share-replicas', 'share-replicas', body={})
+        self.refuses(400, 'created_since', 'share-networks?created_since=2020-01-01', 'GET')
         self.refuses(403, 'snapshots', 'shares/' + self.share['id'], 'DELETE')
         check(len(self.ok('shares')['shares']) == 1)
 
