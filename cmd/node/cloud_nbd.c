@@ -85,18 +85,20 @@ static const char *name_of_host(struct cloud *cloud, const Rs__ClusterNode *node
 }
 
 /* Only a share's own host gets its disk. */
-WAITS static int find_for_share(struct cloud *cloud, const struct nbd_client *client, const char *share, struct nbd_export *ret, struct error *err)
+WAITS static int find_for_share(struct cloud *cloud, const struct nbd_client *client, const char *share, struct slice placement,
+                                struct nbd_export *ret, struct error *err)
 {
     uint32_t node = client->way == NBD_BY_HOST ? cloud_node_of(client->node) : cloud->plan->node_id;
 
     if (!cloud->services->manila)
         return cloud->stopping ? -ECANCELED : -EAGAIN;
-    int rc = manila_check_host(cloud->services->manila, share, node, err);
+    int rc = manila_check_host(cloud->services->manila, share, node, placement, err);
     return rc ? rc : cinder_find_share(cloud->services->cinder, share, ret, err);
 }
 
-WAITS static int find_for_guest(struct cloud *cloud, const struct nbd_client *client, struct slice id, struct nbd_export *ret, struct error *err)
+WAITS static int find_for_guest(struct cloud *cloud, const struct nbd_client *client, struct slice export, struct nbd_export *ret, struct error *err)
 {
+    struct slice           placement = export, id = slice_cut(&placement, NBD_CREDENTIAL_MARK);
     const Rs__ClusterNode *host = client->way == NBD_BY_HOST ? access_caller(cloud, client->node) : NULL;
     char                   server[UUID_TEXT_MAX], name[HOST_TEXT_MAX];
     bool                   late = false;
@@ -111,7 +113,7 @@ WAITS static int find_for_guest(struct cloud *cloud, const struct nbd_client *cl
     else
         rc = cloud_nbd_guest(cloud, client->conn, server, err);
     if (rc == 0 && slice_equal(id, slice_str(server)))   /* No server has the ID of a disk. */
-        return find_for_share(cloud, client, server, ret, err);
+        return find_for_share(cloud, client, server, placement, ret, err);
     if (rc == 0)
         rc = nova_guest_disk(cloud->services->nova, name_of_host(cloud, host, server, name), server, id, &late, err);
     if (rc == 0)
@@ -168,7 +170,7 @@ WAITS static int find(void *ctx, const struct nbd_client *client, struct slice n
     bool          read_only = false;
 
     if (client->way == NBD_BY_HOST || client->guest || (client->way == NBD_BY_SOCKET && !conn_is_own(client->conn)))
-        return find_for_guest(cloud, client, id, ret, err);
+        return find_for_guest(cloud, client, name, ret, err);
     int rc = client->way == NBD_BY_TCP && !client->resumed && cloud_nbd_credentials(cloud) ? catch_up(cloud, err) : 0;
     if (rc == 0)
         rc = check_name(cloud, client, name, &read_only, err);

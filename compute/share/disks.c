@@ -1,4 +1,5 @@
 /* What other services ask about the disks of shares: who may open one, a freeze, and which are not served. */
+#include "base/text.h"
 #include "compute/network/private.h"
 #include "compute/server/host.h"
 #include "compute/share/host/share_host.h"
@@ -22,16 +23,19 @@ WAITS static int read_server(struct manila *manila, const char *id, struct arena
     return *ret ? 0 : -E_CORRUPT;
 }
 
-int manila_check_host(struct manila *manila, const char *id, uint32_t node, struct error *err)
+int manila_check_host(struct manila *manila, const char *id, uint32_t node, struct slice placement, struct error *err)
 {
     const Rs__ShareServer *server = NULL;
+    uint64_t claimed = 0;
     struct arena arena;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     wait_group_add(&manila->callers, 1);
     int rc = read_server(manila, id, &arena, &server);
     wait_group_done(&manila->callers);
-    const Rs__NovaHost *host = rc == 0 ? host_find(&manila->nova->rest.mirror, server->host) : NULL;
+    /* A mount from before a move away and back would write over what the other host has done. */
+    bool is_current = rc == 0 && slice_u64(placement, &claimed) && claimed == server->placement;
+    const Rs__NovaHost *host = is_current ? host_find(&manila->nova->rest.mirror, server->host) : NULL;
     arena_done(&arena);
     if (rc && rc != -ENOENT)
         return error_set(err, -EAGAIN, "the share's host cannot be looked up: %s", error_text(rc));

@@ -13,8 +13,8 @@ WAITS struct manila *manila_stop(struct manila *manila); /* After the last reque
 WAITS void manila_handle(struct manila *manila, struct http_request *rq);
 struct rest *manila_rest(struct manila *manila);
 
-/* Is the share on this node's host, as the control store has it now? -EACCES: it is not. */
-WAITS int manila_check_host(struct manila *manila, const char *id, uint32_t node, struct error *err);
+/* Is the share on this node's host, by this placement, as the control store has it now? -EACCES: it is not. */
+WAITS int manila_check_host(struct manila *manila, const char *id, uint32_t node, struct slice placement, struct error *err);
 /* The shares that should be served and are not: objects with "id", "name", "project", "host" and "why". */
 json_t *manila_troubles(struct manila *manila);
 /* The shares on a host, and why they stay there while it is drained; "" if they can leave. */

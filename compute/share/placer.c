@@ -179,8 +179,10 @@ static int place(struct rest_call *call)
     }
     if (!plan(manila, server, &next))
         return 0;
+    bool is_move = !share_text_is(next.host, server->host);
+    next.placement += is_move;
     txn_replace(call->txn, record, &next.base);
-    if (share_text_is(next.host, server->host))
+    if (!is_move)
         return 0;
     hold_fence(manila, call->txn, server->host);
     handover_hold(call->txn, next.host);

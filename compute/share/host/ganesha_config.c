@@ -6,14 +6,15 @@
 #include "proto/share.pb-c.h"
 
 /* A client that is silent for a lease loses its locks. After a move, new opens wait until every client has reclaimed
- * its state, and an idle client comes only when it renews its lease. The grace period outlasts TCP's back-off. */
+ * its state, and an idle client comes only when it renews its lease. The grace period outlasts TCP's back-off.
+ * Ganesha ends that period only at a multiple of half a lease. Linux asks again after about 10 s, and then after 17. */
 #define CORE                                                                                                        \
     "NFS_CORE_PARAM { Protocols = 4; Enable_NLM = false; Enable_RQUOTA = false; Enable_UDP = false;\n"              \
     "    RPC_Ioq_ThrdMax = 64; Enable_NFS_Stats = false; Clustered = false; }\n"                                    \
     "MDCACHE { Entries_HWMark = 50000; Chunks_HWMark = 2000; }\n"                                                   \
     "NFS_KRB5 { Active_krb5 = false; }\n"                                                                           \
     "EXPORT_DEFAULTS { Access_Type = None; }\n"                                                                     \
-    "NFSv4 { Minor_Versions = 0, 1, 2; Lease_Lifetime = 20; Grace_Period = 60; Only_Numeric_Owners = true;\n"       \
+    "NFSv4 { Minor_Versions = 0, 1, 2; Lease_Lifetime = 16; Grace_Period = 60; Only_Numeric_Owners = true;\n"       \
     "    Delegations = false; RecoveryBackend = fs; RecoveryRoot = \"" JAIL_CLIENTS "/"
 #define EXPORT                                                                                                      \
     "\"; }\n"                                                                                                       \

@@ -22,7 +22,7 @@
 #define GANESHA "/usr/bin/ganesha.nfsd"
 #define KEPT_CAPABILITIES                                                                                            \
     (1U << CAP_DAC_READ_SEARCH | 1U << CAP_DAC_OVERRIDE | 1U << CAP_CHOWN | 1U << CAP_FOWNER | 1U << CAP_FSETID |    \
-     1U << CAP_SETUID | 1U << CAP_SETGID)
+     1U << CAP_SETUID | 1U << CAP_SETGID | 1U << CAP_MKNOD)
 
 enum { CAPABILITIES = 64, DATA_BYTES_MAX = 1 << 30, FILES_MAX = 65536, OPTIONS_MAX = 128, SEALED = MS_NOSUID | MS_NODEV };
 
@@ -47,7 +47,8 @@ static void write_file(const char *path, const char *text)
     close(file);
 }
 
-/* Blocks that read as zeros need no initialising. A damaged file system takes no more writes. */
+/* Blocks that read as zeros need no initialising. A damaged file system takes no more writes.
+ * NFS clients take an answered create or rename for durable. Ganesha syncs neither these nor its notes of clients. */
 static void mount_share(const struct share_run *run)
 {
     char options[OPTIONS_MAX];
@@ -55,25 +56,37 @@ static void mount_share(const struct share_run *run)
     snprintf(options, sizeof options, "errors=remount-ro,discard,noinit_itable,resuid=%d,resgid=%d", SHARE_RESERVE_ID,
              SHARE_RESERVE_ID);
     make_directory(ROOT JAIL_MOUNT);
-    if (mount(run->device, ROOT JAIL_MOUNT, "ext4", SEALED | MS_NOEXEC, options) != 0)
+    if (mount(run->device, ROOT JAIL_MOUNT, "ext4", SEALED | MS_NOEXEC | MS_DIRSYNC, options) != 0)
         share_fail("its file system cannot be mounted: %s", errno == EINVAL ? "the superblock is damaged" : error_text(errno));
+}
+
+int jail_remount(const char *option)
+{
+    return mount(NULL, JAIL_MOUNT, NULL, MS_REMOUNT | SEALED | MS_NOEXEC, option);
+}
+
+/* Ganesha makes device files for its clients. So devices work only on this mount, where it can make none. */
+static void make_devices(void)
+{
+    mount_at(ROOT "/dev", "none", "tmpfs", MS_NOSUID, "size=4k,mode=755");
+    share_must(mknod(ROOT "/dev/null", S_IFCHR | 0666, makedev(1, 3)) |
+                   mknod(ROOT "/dev/urandom", S_IFCHR | 0444, makedev(1, 9)), "cannot make devices");
+    mount_at(ROOT "/dev", "none", "tmpfs", MS_REMOUNT | MS_RDONLY | MS_NOSUID, NULL);
 }
 
 void jail_enter(const struct share_run *run)
 {
     umask(022);
-    mount_at(ROOT, "none", "tmpfs", MS_NOSUID, "size=1m,mode=755");
+    mount_at(ROOT, "none", "tmpfs", SEALED, "size=1m,mode=755");
     mount_share(run);
     make_directory(ROOT "/run");
     make_directory(ROOT "/tmp"); /* Ganesha tries a lock there. If that fails, it supports no locks. */
-    make_directory(ROOT "/dev");
+    make_devices();
     make_directory(ROOT "/etc");
     mount_at(ROOT "/usr", "none", "overlay", SEALED | MS_RDONLY, "lowerdir=/usr:" ROOT "/run");
     mount_at(ROOT "/proc", "none", "proc", SEALED | MS_NOEXEC | MS_RDONLY, "subset=pid");
     share_must(symlink("usr/lib", ROOT "/lib") | symlink("usr/lib64", ROOT "/lib64") |
                    symlink("../proc/self/mounts", ROOT "/etc/mtab"), "cannot make links");
-    share_must(mknod(ROOT "/dev/null", S_IFCHR | 0666, makedev(1, 3)) | mknod(ROOT "/dev/urandom", S_IFCHR | 0444, makedev(1, 9)),
-               "cannot make devices");
     write_file(ROOT "/etc/netconfig", "tcp tpi_cots_ord v inet tcp - -\ntcp6 tpi_cots_ord v inet6 tcp - -\n"
                                       "udp tpi_clts v inet udp - -\nudp6 tpi_clts v inet6 udp - -\n");
     share_must(setns(SHARE_FD_NETWORK, CLONE_NEWNET), "cannot enter its network");
@@ -101,6 +114,8 @@ void jail_exec_ganesha(int log)
 
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
+    /* The keeper's is on the host's /dev, and any descriptor of a file system serves to open its handles. */
+    share_must(dup2(open("/dev/null", O_RDONLY), STDIN_FILENO), "no standard input");
     share_must(dup2(log, STDOUT_FILENO) | dup2(log, STDERR_FILENO) | close_range(STDERR_FILENO + 1, ~0U, 0), "no log");
     set_limit(RLIMIT_DATA, DATA_BYTES_MAX);
     set_limit(RLIMIT_NOFILE, FILES_MAX);

@@ -47,6 +47,8 @@ static struct {
     pid_t ganesha;
     uint64_t gib;       /* That the file system is known to have. */
     uint64_t first_gib; /* That it was to have when this process began. */
+    uint64_t placement;
+    bool is_frozen;
     char line[LINE_MAX_BYTES];
     size_t line_size, logged;
 } keeper;
@@ -130,19 +132,12 @@ static int remove_entry(const char *path, const struct stat *status, int type, s
 static void prepare_clients(const struct share_run *run)
 {
     char own[PATH_MAX];
-    int flags = 0;
 
     snprintf(own, sizeof own, JAIL_CLIENTS "/%s", run->incarnation);
     if (access(own, F_OK) == 0)
         return;
     nftw(JAIL_CLIENTS, remove_entry, FTW_FILES, FTW_DEPTH | FTW_PHYS | FTW_MOUNT); /* NOLINT(concurrency-mt-unsafe) */
     share_must(mkdir(JAIL_CLIENTS, 0700), "cannot make the directory of its clients");
-    /* Ganesha syncs none of its notes. */
-    int directory = share_must(open(JAIL_CLIENTS, O_RDONLY | O_DIRECTORY | O_CLOEXEC), JAIL_CLIENTS);
-    share_must(ioctl(directory, FS_IOC_GETFLAGS, &flags), "cannot read a directory's flags");
-    flags |= FS_DIRSYNC_FL;
-    share_must(ioctl(directory, FS_IOC_SETFLAGS, &flags), "cannot make a directory synchronous");
-    close(directory);
     share_must(mkdir(own, 0700), "cannot make the directory of its clients");
 }
 
@@ -156,16 +151,34 @@ static void prepare_export(const struct share_run *run)
     share_must(mkdir(JAIL_EXPORT, 0777) | chmod(JAIL_EXPORT, 0777) | syncfs(keeper.mount), "cannot make the directory of its files");
 }
 
+/* With noinit_itable, a growth would write zeros to 3% of the new space while clients wait. Returns an errno. */
+static int resize(uint64_t blocks)
+{
+    if (jail_remount("init_itable") != 0)
+        return errno;
+    int why = ioctl(keeper.mount, EXT4_IOC_RESIZE_FS, &blocks) == 0 ? 0 : errno;
+    jail_remount("noinit_itable");
+    return why;
+}
+
 static bool grow(uint64_t gib, struct share_answer *answer)
 {
-    uint64_t blocks = gib * BLOCKS_PER_GIB;
+    int why = gib > keeper.gib ? resize(gib * BLOCKS_PER_GIB) : 0;
 
-    if (gib <= keeper.gib || ioctl(keeper.mount, EXT4_IOC_RESIZE_FS, &blocks) == 0) {
+    if (why == 0) {
         keeper.gib = gib;
         return true;
     }
-    snprintf(answer->why, sizeof answer->why, "its file system cannot grow: %s", error_text(errno));
+    snprintf(answer->why, sizeof answer->why, "its file system cannot grow: %s", error_text(why));
     return false;
+}
+
+/* A frozen file system would outlive this process, and so would the threads of Ganesha that wait for it, with its port. */
+static void thaw(void)
+{
+    if (keeper.is_frozen)
+        share_must(ioctl(keeper.mount, FITHAW, 0), "cannot thaw its file system");
+    keeper.is_frozen = false;
 }
 
 /* --- Ganesha. --- */
@@ -173,6 +186,7 @@ static bool grow(uint64_t gib, struct share_answer *answer)
 static _Noreturn void stop(void)
 {
     kill(keeper.ganesha, SIGKILL); /* An orderly end would only take longer: clients reclaim their state anyway. */
+    thaw();
     waitpid(keeper.ganesha, NULL, 0);
     _exit(0);
 }
@@ -196,8 +210,10 @@ static bool read_output(const char *awaited)
     ssize_t size = read(keeper.output, bytes, sizeof bytes);
     bool has_come = false;
 
-    if (size == 0)
+    if (size == 0) {
+        thaw();
         share_fail("Ganesha has ended");
+    }
     for (ssize_t i = 0; i < size; i++) {
         if (bytes[i] != '\n')
             keeper.line[keeper.line_size++] = bytes[i];
@@ -284,17 +300,20 @@ static void reply(int node, struct share_answer *answer, char result)
 static void apply(int node)
 {
     struct share_answer answer = {0};
-    uint8_t gib[sizeof(uint32_t)];
+    uint8_t request[sizeof(uint32_t) + sizeof(uint64_t)];
 
-    if (!link_read(node, gib, sizeof gib))
+    if (!link_read(node, request, sizeof request))
         return;
-    if (get_u32be(gib) > keeper.gib && get_u32be(gib) > keeper.first_gib && !can_grow_mounted())
+    uint32_t gib = get_u32be(request);
+    if (get_u64be(request + sizeof gib) != keeper.placement)
+        share_fail("it has been on another host meanwhile");
+    if (gib > keeper.gib && gib > keeper.first_gib && !can_grow_mounted())
         share_fail("it starts again to grow");
     if (copy_config()) {
         kill(keeper.ganesha, SIGHUP);
         await_words(GANESHA_RELOADED);
     }
-    reply(node, &answer, grow(get_u32be(gib), &answer) ? SHARE_DONE : SHARE_RULES_ONLY);
+    reply(node, &answer, grow(gib, &answer) ? SHARE_DONE : SHARE_RULES_ONLY);
 }
 
 static void freeze(int node)
@@ -307,9 +326,13 @@ static void freeze(int node)
         reply(node, &answer, SHARE_FAILED);
         return;
     }
+    keeper.is_frozen = true;
     reply(node, &answer, SHARE_DONE);
-    bool is_asked = await(node, NULL, SHARE_FROZEN_S * 1000) == EVENT_READABLE && link_read(node, &request, 1);
-    share_must(ioctl(keeper.mount, FITHAW, 0), "cannot thaw its file system");
+    enum keeper_event event = await(node, NULL, SHARE_FROZEN_S * 1000);
+    if (event == EVENT_STOP)
+        stop();
+    bool is_asked = event == EVENT_READABLE && link_read(node, &request, 1);
+    thaw();
     if (is_asked && request == SHARE_THAW)
         reply(node, &answer, SHARE_DONE);
 }
@@ -351,6 +374,7 @@ void keeper_run(const struct share_run *run)
     jail_enter(run);
     keeper.gib = read_superblock(device).gib;
     keeper.first_gib = run->gib;
+    keeper.placement = run->placement;
     keeper.mount = share_must(open(JAIL_MOUNT, O_RDONLY | O_DIRECTORY | O_CLOEXEC), JAIL_MOUNT);
     prepare_export(run);
     prepare_clients(run);

@@ -1,13 +1,20 @@
 /* The kernel's NBD client, set up through generic netlink; see device.h. */
 #include <fcntl.h>
+#include <glob.h>
 #include <libmnl/libmnl.h>
 #include <linux/genetlink.h>
 #include <linux/nbd-netlink.h>
 #include <linux/nbd.h>
+#include <spawn.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include "compute/share/host/device.h"
 #include "compute/share/host/process.h"
+
+#define DEVICES "/sys/block/nbd"
 
 /* The supervisor drops the device long before. Without this time, a request would fail at once. */
 enum { DEAD_CONNECTION_S = 600, MESSAGE_BYTES = 4096 };
@@ -62,7 +69,7 @@ static int ask(struct request *r)
     return rc;
 }
 
-/* The question loads the module. 0: there is none, or this is not the machine's first network namespace. */
+/* 0: the module is not loaded, or this is not the machine's first network namespace. */
 static uint16_t find_family(void)
 {
     struct request r;
@@ -72,14 +79,26 @@ static uint16_t find_family(void)
     return ask(&r) < 0 ? 0 : (uint16_t)r.value;
 }
 
-bool kernel_device_open(const struct nbd_link *link, char ret_path[DEVICE_PATH_MAX], uint32_t *ret_index)
+/* The kernel of Debian 12 does not load it when asked for the family. */
+static void load_module(void)
 {
-    uint16_t family = find_family();
+    char *const modprobe[] = {"/sbin/modprobe", "-q", "nbd", NULL}, *const no_variables[] = {NULL};
+    pid_t pid;
+
+    if (find_family() == 0 && posix_spawn(&pid, modprobe[0], NULL, NULL, modprobe, no_variables) == 0)
+        waitpid(pid, NULL, 0);
+}
+
+bool kernel_device_open(const struct nbd_link *link, const char *id, char ret_path[DEVICE_PATH_MAX], uint32_t *ret_index)
+{
     struct request r;
 
+    load_module();
+    uint16_t family = find_family();
     if (family == 0)
         return false;
     begin(&r, family, NBD_CMD_CONNECT, NBD_ATTR_INDEX);
+    mnl_attr_put_strz(r.head, NBD_ATTR_BACKEND_IDENTIFIER, id);
     mnl_attr_put_u64(r.head, NBD_ATTR_SIZE_BYTES, link->size);
     mnl_attr_put_u64(r.head, NBD_ATTR_BLOCK_SIZE_BYTES, DEVICE_BLOCK_BYTES);
     mnl_attr_put_u64(r.head, NBD_ATTR_DEAD_CONN_TIMEOUT, DEAD_CONNECTION_S);
@@ -98,6 +117,7 @@ bool kernel_device_open(const struct nbd_link *link, char ret_path[DEVICE_PATH_M
     share_must(open(ret_path, O_RDONLY | O_CLOEXEC), "cannot open the NBD device");
     begin(&r, family, NBD_CMD_RECONFIGURE, NBD_ATTR_INDEX);
     mnl_attr_put_u32(r.head, NBD_ATTR_INDEX, *ret_index);
+    mnl_attr_put_strz(r.head, NBD_ATTR_BACKEND_IDENTIFIER, id);
     mnl_attr_put_u64(r.head, NBD_ATTR_CLIENT_FLAGS, NBD_CFLAG_DISCONNECT_ON_CLOSE);
     share_must(ask(&r), "cannot configure the NBD device");
     return true;
@@ -110,4 +130,27 @@ void kernel_device_drop(uint32_t index)
     begin(&r, find_family(), NBD_CMD_DISCONNECT, NBD_ATTR_INDEX);
     mnl_attr_put_u32(r.head, NBD_ATTR_INDEX, index);
     ask(&r);
+}
+
+static bool has_backend(const char *path, const char *id)
+{
+    char backend[64] = "";
+    int file = open(path, O_RDONLY | O_CLOEXEC);
+
+    if (file < 0)
+        return false;
+    bool is_same = read(file, backend, sizeof backend - 1) > 0 && strncmp(backend, id, strlen(id)) == 0;
+    close(file);
+    return is_same;
+}
+
+void kernel_device_drop_old(const char *id)
+{
+    glob_t found = {0};
+
+    glob(DEVICES "*/backend", GLOB_NOSORT, NULL, &found); /* NOLINT(concurrency-mt-unsafe): there is one thread. */
+    for (size_t i = 0; i < found.gl_pathc; i++)
+        if (has_backend(found.gl_pathv[i], id))
+            kernel_device_drop((uint32_t)strtoul(found.gl_pathv[i] + strlen(DEVICES), NULL, 10));
+    globfree(&found);
 }

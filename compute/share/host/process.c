@@ -1,4 +1,4 @@
-/* A share's supervisor; see process.h. Arguments: directory, share, incarnation, GiB, and "blank" or "used". */
+/* A share's supervisor; see process.h. Arguments: directory, share, incarnation, GiB, "blank" or "used", placement. */
 #include "compute/share/host/process.h"
 
 #include <fcntl.h>
@@ -20,10 +20,11 @@
 #include "base/bytes.h"
 #include "compute/share/host/device.h"
 #include "compute/share/host/share_host.h"
+#include "proxy/block/nbd/nbd.h"
 #include "proxy/block/nbd/wire.h"
 
 enum {
-    ARGUMENTS = 6,
+    ARGUMENTS = 7,
     UNMOUNT_MS = 10 * 1000, /* Then the device is taken from under the file system, as in a power cut. */
     KILL_MS = 500,          /* For Ganesha's threads to see the signal. Those that wait for the disk end later. */
     SOCKET_BYTES = 8 << 20
@@ -112,21 +113,23 @@ static uint32_t read_option_reply(struct nbd_link *link)
     return type;
 }
 
-static struct nbd_link shake_hands(const char *id)
+static struct nbd_link shake_hands(const struct share_run *run)
 {
     struct nbd_link link = {.socket = SHARE_FD_DISK};
     uint8_t greeting[NBD_GREETING_BYTES], request[128];
+    char name[64];
     struct bytes_writer w;
 
+    snprintf(name, sizeof name, "%s%c%llu", run->id, NBD_CREDENTIAL_MARK, (unsigned long long)run->placement);
     share_must(fcntl(link.socket, F_SETFL, 0), "cannot use the connection");
     setsockopt(link.socket, SOL_SOCKET, SO_SNDBUFFORCE, &(int){SOCKET_BYTES}, sizeof(int));
     bytes_writer_init(&w, request, sizeof request);
     bytes_put_u32be(&w, NBD_FIXED_NEWSTYLE | NBD_NO_ZEROES);
     bytes_put_u64be(&w, NBD_OPTION_MAGIC);
     bytes_put_u32be(&w, NBD_OPT_GO);
-    bytes_put_u32be(&w, (uint32_t)(sizeof(uint32_t) + strlen(id) + sizeof(uint16_t)));
-    bytes_put_u32be(&w, (uint32_t)strlen(id));
-    bytes_put(&w, id, strlen(id));
+    bytes_put_u32be(&w, (uint32_t)(sizeof(uint32_t) + strlen(name) + sizeof(uint16_t)));
+    bytes_put_u32be(&w, (uint32_t)strlen(name));
+    bytes_put(&w, name, strlen(name));
     bytes_put_u16be(&w, 0);
     if (!link_read(link.socket, greeting, sizeof greeting) || !link_write(link.socket, request, w.size, NULL, 0))
         lose_disk();
@@ -173,13 +176,11 @@ static void supervise(pid_t pid, const sigset_t *signals)
 
     while (poll(watched, WATCHED, -1) <= 0)
         continue;
-    if (watched[DISK].revents) {
+    if (watched[DISK].revents)
         dprintf(STDERR_FILENO, SHARE_LOG_MARK "the connection to its disk has ended\n");
-    } else {
-        kill(pid, SIGTERM);
-        if (has_ended(watched[KEEPER].fd, UNMOUNT_MS))
-            return;
-    }
+    kill(pid, SIGTERM); /* Also without a disk: only the keeper can end a freeze. */
+    if (has_ended(watched[KEEPER].fd, watched[DISK].revents ? KILL_MS : UNMOUNT_MS))
+        return;
     kill(pid, SIGKILL);
     has_ended(watched[KEEPER].fd, KILL_MS);
 }
@@ -210,7 +211,7 @@ int share_server_main(int argc, char **argv)
     uint32_t index = 0;
     sigset_t signals;
 
-    if (argc != ARGUMENTS || !slice_u64(slice_str(argv[4]), &run.gib))
+    if (argc != ARGUMENTS || !slice_u64(slice_str(argv[4]), &run.gib) || !slice_u64(slice_str(argv[6]), &run.placement))
         return 2;
     run.id = argv[2];
     run.incarnation = argv[3];
@@ -225,8 +226,9 @@ int share_server_main(int argc, char **argv)
     prctl(PR_SET_IO_FLUSHER, 1, 0, 0, 0); /* Its allocations must not wait for the writeback that it carries. */
     share_must(pipe2(mounted, O_CLOEXEC), "no pipe");
 
-    struct nbd_link link = shake_hands(run.id);
-    if (!kernel_device_open(&link, device, &index))
+    kernel_device_drop_old(run.id);
+    struct nbd_link link = shake_hands(&run);
+    if (!kernel_device_open(&link, run.id, device, &index))
         fuse = share_must(open("/dev/fuse", O_RDWR | O_CLOEXEC), "the kernel has neither an NBD client nor FUSE");
     sigprocmask(SIG_BLOCK, &signals, NULL);
     pid_t keeper = start_keeper(&run, fuse, mounted[1], device);

@@ -25,8 +25,8 @@
 /* The supervisor's descriptors. It starts with the disk's connection and the share's network namespace. */
 enum { SHARE_FD_DISK, SHARE_FD_LIFE = 3, SHARE_FD_NETWORK, SHARE_FDS };
 
-/* Requests on the control socket, one byte each. APPLY is followed by the size in GiB, in 4 bytes, big-endian.
- * Each gets a struct share_answer. A freeze also ends with its connection. */
+/* Requests on the control socket, one byte each. APPLY is followed by the size in GiB and the placement, in 4 and 8
+ * bytes, big-endian. Each gets a struct share_answer. A freeze also ends with its connection. */
 enum { SHARE_APPLY = 'a', SHARE_FREEZE = 'f', SHARE_THAW = 't' };
 enum { SHARE_DONE = 'y', SHARE_RULES_ONLY = 'r' /* It could not grow. */, SHARE_FAILED = 'n' };
 struct share_answer {
@@ -45,6 +45,7 @@ struct share_run {
     const char *incarnation; /* Differs in a copy of the disk, whose clients are others. */
     const char *device;
     uint64_t gib;
+    uint64_t placement; /* As in the ShareServer. */
     bool blank;
 };
 
@@ -63,6 +64,7 @@ _Noreturn void keeper_run(const struct share_run *run);
 
 /* jail.c: leaves this process nothing of the host but its programs, and the share at JAIL_MOUNT. */
 void jail_enter(const struct share_run *run);
+int jail_remount(const char *option); /* Changes one option of the share's mount. As mount(2). */
 _Noreturn void jail_exec_ganesha(int log);
 
 #endif

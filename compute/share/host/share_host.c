@@ -162,11 +162,12 @@ static void launch(void *arg)
 {
     struct job *job = arg;
     struct share *s = job->share;
-    char gib[32], path[PATH_MAX + 8];
+    char gib[32], placement[32], path[PATH_MAX + 8];
     const char *argv[] = {"ringstack", SHARE_SERVER_COMMAND, s->directory, s->id, job->server->port_id, gib,
-                          job->server->blank ? "blank" : "used", NULL};
+                          job->server->blank ? "blank" : "used", placement, NULL};
 
     snprintf(gib, sizeof gib, "%lld", (long long)job->server->size);
+    snprintf(placement, sizeof placement, "%llu", (unsigned long long)job->server->placement);
     snprintf(path, sizeof path, "%s/log", s->directory);
     daemon_keep_log(path);
     int log = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0600);
@@ -238,7 +239,7 @@ WAITS static int ask_keeper(const struct share *s, struct conn *conn, struct sli
 
 WAITS static int apply(struct share *s, const Rs__ShareServer *server, struct error *err)
 {
-    uint8_t request[1 + sizeof(uint32_t)] = {SHARE_APPLY};
+    uint8_t request[1 + sizeof(uint32_t) + sizeof(uint64_t)] = {SHARE_APPLY};
     int64_t deadline = deadline_in(s, APPLY_S);
     struct share_answer answer;
     struct conn *conn = NULL;
@@ -250,6 +251,7 @@ WAITS static int apply(struct share *s, const Rs__ShareServer *server, struct er
             return -ECANCELED;
     }
     put_u32be(request + 1, (uint32_t)server->size);
+    put_u64be(request + 1 + sizeof(uint32_t), server->placement);
     int rc = ask_keeper(s, conn, slice_of(request, sizeof request), APPLY_S, &answer);
     conn_free(conn);
     if (rc)

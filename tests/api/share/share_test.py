@@ -65,10 +65,10 @@ class Lab(ShareLab):
         until('the group admits nobody', lambda: self.client(self.share).read('a', 3) == 'hello', 30)
 
     def test_jail(self):
-        """Ganesha has only its share, its network and seven capabilities"""
+        """Ganesha has only its share, its network and eight capabilities"""
         pid = ganesha_of(self.share)
         status = dict(line.split(':\t') for line in text_of(f'/proc/{pid}/status').splitlines() if ':\t' in line)
-        check(int(status['CapBnd'], 16).bit_count() == 7 and status['NoNewPrivs'] == '1', status)
+        check(int(status['CapBnd'], 16).bit_count() == 8 and status['NoNewPrivs'] == '1', status)
         kinds = {line.split()[2] for line in text_of(f'/proc/{pid}/mounts').splitlines()}
         check(kinds == {'tmpfs', 'ext4', 'overlay', 'proc'}, kinds)
         addresses = run('nsenter', '-n', '-t', str(pid), 'ip', '-4', '-brief', 'address').stdout
