@@ -4,6 +4,7 @@ import json
 import os
 import shutil
 import signal
+import subprocess
 import tempfile
 import urllib.error
 
@@ -151,3 +152,27 @@ class ShareLab(Manila):
         for machine in self.machines:
             print(*('# ' + line for line in machine.logged('warn')[-10:]), sep='')
             print(*('# ' + line for line in run('sh', '-c', 'tail -n 15 "$0"/shares/*/*log', machine.data).stdout.splitlines(True)), sep='')
+
+
+def supervisor_of(machine, share):
+    """The ID of the share's first process on this machine, or None."""
+    found = run('pgrep', '-of', f'share-server {machine.data}/shares/{share["id"]}').stdout
+    return int(found) if found else None
+
+
+def start_plain_ganesha(site, space):
+    """Ganesha with a share's lease, in this network namespace. Returns the directory that it serves."""
+    top = tempfile.mkdtemp(dir=site.dir)
+    os.mkdir(top + '/files')
+    os.chmod(top + '/files', 0o777)
+    with open(top + '/conf', 'w') as config:
+        config.write(f'''NFS_CORE_PARAM {{ Protocols = 4; Enable_NLM = false; Enable_RQUOTA = false; }}
+            NFSv4 {{ Lease_Lifetime = 16; Graceless = true; RecoveryRoot = "{top}"; }}
+            EXPORT {{ Export_Id = 1; Path = "{top}/files"; Pseudo = /; Protocols = 4; SecType = sys; Access_Type = RW;
+                      Squash = No_Root_Squash; FSAL {{ Name = VFS; }} }}''')
+    open(top + '/log', 'w').close()
+    words = ['ganesha.nfsd', '-F', '-f', top + '/conf', '-L', top + '/log', '-p', top + '/pid']
+    ganesha = site.enter_context(subprocess.Popen(['ip', 'netns', 'exec', space, *words], start_new_session=True))
+    site.callback(ganesha.kill)
+    until('the plain Ganesha does not start', lambda: 'NFS SERVER INITIALIZED' in run('cat', top + '/log').stdout, 60)
+    return top + '/files'
