@@ -152,7 +152,7 @@ QUICK_S ?= 120
 
 .SECONDARY:
 .DELETE_ON_ERROR:
-.PHONY: quick quick-tests soak container test-long long-programs previous-release test-release list-long lint-quick lint-slow lint-compile print-cflags image test-images stock-hosts all run test test-all test-repeat test-unit test-api test-api-san test-threads sanitized test-clients test-cluster test-web conformance-s3 conformance-swift conformance-tempest programs lint fmt bench deb sim sim-mutants backup-mutants model fuzz fuzzers check again clean help deps-build deps-test
+.PHONY: quick quick-tests soak container test-long long-programs previous-release test-release list-long lint-quick lint-slow lint-compile print-cflags image test-images stock-hosts all run test test-all test-repeat test-unit test-api test-api-san test-threads sanitized test-clients test-cluster test-web conformance-nfs conformance-s3 conformance-swift conformance-tempest programs lint fmt bench deb sim sim-mutants backup-mutants model fuzz fuzzers check again clean help deps-build deps-test
 
 ## all: build bin/ringstack (installs nothing)
 all: $(if $(CROSS),$(B),bin)/ringstack $(B)/compile_commands.json
@@ -276,6 +276,13 @@ conformance-s3: deps-build
 	$(Q)tools/install-deps conformance
 	$(Q)$(MAKE) --no-print-directory -j$(J) all
 	$(Q)$(ISOLATE) tests/conformance/s3/run $(S3TESTS) $(if $(BOTO_PATH),--boto $(BOTO_PATH)) -- $(PYTEST)
+
+## conformance-nfs: pynfs's NFS 4.1 tests against a share and a plain Ganesha (PYNFS=checkout, T='flags or codes')
+conformance-nfs: deps-build
+	$(Q)test -n "$(PYNFS)" || { echo "conformance-nfs: name a checkout of pynfs with PYNFS=" >&2; exit 2; }
+	$(Q)tools/install-deps conformance
+	$(Q)$(MAKE) --no-print-directory -j$(J) all
+	$(Q)$(ISOLATE) tests/conformance/nfs/run $(PYNFS) $(T)
 
 ## conformance-tempest: OpenStack's test suite against a fresh cloud (T='^tempest.api.network' picks, else its smoke tests; GUEST=folder of guest.qcow2; HOSTS=2: servers can move)
 conformance-tempest: deps-build

@@ -24,14 +24,17 @@ jobs:
       SHARD: ${{ matrix.shard }}/${{ strategy.job-total }}
       S3TESTS: /opt/s3-tests
       BOTO_PATH: /opt/boto
+      PYNFS: /opt/pynfs
     steps:
-      - name: Install the tools and ceph/s3-tests
+      - name: Install the tools, ceph/s3-tests and pynfs
         run: |
           apt-get update -qq
           apt-get install -y -qq --no-install-recommends git ca-certificates make python3-pip buildah crun
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           git clone https://github.com/ceph/s3-tests "$S3TESTS"
           git -C "$S3TESTS" checkout 8f0ae7b404a3a2fcf7038bf1e6bf29544fe9b6a3
+          git clone https://github.com/kofemann/pynfs "$PYNFS"
+          git -C "$PYNFS" checkout cd4701827a8261fedbfb4c6e39029fb9671321a6
           pip install --target "$BOTO_PATH" boto3==1.43.107
       - uses: actions/checkout@v4
         with:

@@ -19,7 +19,7 @@ with tempfile.NamedTemporaryFile('w') as listed:
                                          ('no test at all', set(), {}, 1)):
         with report.test(f'conformance: {name} gives exit status {status}'), contextlib.redirect_stdout(io.StringIO()):
             check(expected.verdict(passed, failed, listed.name) == status)
-for suite in 's3', 'tempest':
+for suite in 'nfs', 's3', 'tempest':
     with report.test(f'conformance: each expected failure of {suite} has a reason'):
         check(expected.load(TESTS / 'conformance' / suite / 'expected-failures.txt'))
 report.exit()
