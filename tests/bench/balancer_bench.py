@@ -18,7 +18,7 @@ from testkit.balancer_lab import Client, Octavia, listener
 from testkit.cloud import until
 from testkit.failover_lab import form
 from testkit.guest_net import run
-from testkit.network_lab import Switch, sh
+from testkit.network_lab import BridgePeer, Switch
 from testkit.packet_lab import PacketLab
 
 ROUNDS, BALANCERS = int(os.environ.get('ROUNDS', 20)), 10
@@ -38,17 +38,13 @@ listen web
 '''
 
 
-class Peer:
-    """A namespace with a veth to a bridge. The guests of the tests would be the bottleneck."""
-
+class Peer(BridgePeer):
     def __init__(self, site, space, bridge, address, config=None):
-        link = 'peer' + address.split('.')[3]
-        self.name = site.namespace(link)
-        sh(space, f'ip link add {link} mtu 1450 master {bridge} up type veth peer eth0 mtu 1450 netns {self.name}')
-        sh(self.name, f'ip addr add {address}/24 dev eth0; ip link set eth0 up')
+        super().__init__(site, space, bridge, address)
         if config:
-            Path(site.dir, link).write_text(config)
-            haproxy = subprocess.Popen(['ip', 'netns', 'exec', self.name, 'haproxy', '-db', '-f', f'{site.dir}/{link}'],
+            path = Path(site.dir, self.name)
+            path.write_text(config)
+            haproxy = subprocess.Popen(['ip', 'netns', 'exec', self.name, 'haproxy', '-db', '-f', path],
                                        start_new_session=True)   # Like the agent's, for the scheduler's autogroups.
             site.callback(haproxy.wait)
             site.callback(haproxy.kill)

@@ -70,6 +70,16 @@ class Switch(contextlib.ExitStack):
         return guest
 
 
+class BridgePeer:
+    """A namespace with a veth to a bridge, for benchmarks. The guests of the tests would be the bottleneck."""
+
+    def __init__(self, site, space, bridge, address):
+        link = 'peer' + address.split('.')[3]
+        self.name = site.namespace(link)
+        sh(space, f'ip link add {link} mtu 1450 master {bridge} up type veth peer eth0 mtu 1450 netns {self.name}')
+        sh(self.name, f'ip addr add {address}/24 dev eth0; ip link set eth0 up')
+
+
 class NetworkHost:
     def __init__(self, site, number, mtu=1500):
         self.site, self.space, self.ip = site, site.namespace(number), f'10.9.0.{number}'
