@@ -173,7 +173,8 @@ bool host_carries_balancer(const struct key_change *change)
 
 bool host_serves_share(const struct key_change *change)
 {
-    const Rs__ShareServer *server = key_lookup(change, &rs__share_server__descriptor, "neutron/share/", change->id);
+    const Rs__ShareServer *server =
+        key_lookup(change, &rs__share_server__descriptor, "neutron/share/", change->id);
 
     return server && change->after.data && is_own(change, server->host);
 }

@@ -16,9 +16,9 @@
 
 const struct rest_api *cloud_api_at(uint32_t i)
 {
-    const struct rest_api *const apis[] = {&cinder_api,         &glance_api,     neutron_api(), &nova_api,
-                                           &placement_api,      &octavia_api,    &barbican_api, &recovery_api,
-                                           &machine_import_api, &recycle_bin_api, &manila_api};
+    const struct rest_api *const apis[] = {
+        &cinder_api,   &glance_api,   neutron_api(),       &nova_api,        &placement_api, &octavia_api,
+        &barbican_api, &recovery_api, &machine_import_api, &recycle_bin_api, &manila_api};
 
     return i < REST_COUNT(apis) ? apis[i] : NULL;
 }

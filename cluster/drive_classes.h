@@ -39,7 +39,8 @@ WAITS int drive_classes_init(const struct cloud *cloud, struct error *err);
 const char *drive_class_given(const struct drive_classes *classes, const struct cloud_device *drive);
 const char *drive_class_of(const struct drive_classes *classes, const struct cloud_device *drive);
 const char *drive_class_of_ring(const struct drive_classes *classes, const char *ring);
-const char *drive_class_of_policy(const struct drive_classes *classes, const char *policy); /* As the operator has bound it. */
+const char *drive_class_of_policy(const struct drive_classes *classes,
+                                  const char *policy); /* As the operator has bound it. */
 
 /* By its class; for a class with a name of the operator's own, by what the kernel says. */
 bool drive_is_hard_disk(const struct drive_classes *classes, const struct cloud_device *drive);

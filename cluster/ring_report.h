@@ -31,7 +31,8 @@ struct ring_tolerance policy_tolerance(const struct cloud *cloud, const struct p
                                        const struct ring_drives *drives);
 
 /* Would some of its data be unavailable without this zone, with all other drives up? */
-bool policy_needs_zone(const struct cloud *cloud, const struct policy *policy, uint32_t region, uint32_t zone);
+bool policy_needs_zone(const struct cloud *cloud, const struct policy *policy, uint32_t region,
+                       uint32_t zone);
 /* All partitions of those rings. */
 uint32_t policy_partitions(const struct cloud *cloud, const struct policy *policy);
 /* Partitions of those rings with more replicas in one failure domain than necessary. */

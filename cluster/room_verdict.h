@@ -11,10 +11,11 @@
 
 enum {
     ROOM_NONE = ROOMS,
-    VERDICT_HOLDS_S = 6,       /* At a node, from the moment that it asked. */
-    VERDICT_MARGIN_S = 1,      /* For clocks that run at different rates. */
-    VERDICT_SETTLE_MS = 1500,  /* The rooms notice a cut at different times. */
-    VERDICT_OVERTURN_S = 60    /* A room that has missed writes goes on only after the other was silent so long. */
+    VERDICT_HOLDS_S = 6,      /* At a node, from the moment that it asked. */
+    VERDICT_MARGIN_S = 1,     /* For clocks that run at different rates. */
+    VERDICT_SETTLE_MS = 1500, /* The rooms notice a cut at different times. */
+    VERDICT_OVERTURN_S =
+        60 /* A room that has missed writes goes on only after the other was silent so long. */
 };
 
 /* What the witness hears of a room. */

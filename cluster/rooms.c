@@ -67,7 +67,8 @@ uint32_t rooms_vote_weight(const struct cloud *cloud, const Rs__ClusterNode *vot
 }
 
 /* 0 for a drive that holds no data of that ring in the zone. */
-static uint64_t bytes_in_room(const struct cloud *cloud, const struct ring *ring, uint32_t zone, uint32_t place)
+static uint64_t bytes_in_room(const struct cloud *cloud, const struct ring *ring, uint32_t zone,
+                              uint32_t place)
 {
     const struct cloud_device *drive = &cloud->plan->devices[place];
     const struct ring_device *listed = ring ? ring_device(ring, drive->id) : NULL;

@@ -13,13 +13,13 @@
 
 struct cloud_rooms {
     struct rooms known;
-    uint64_t ring_epoch;   /* Of the ring that gave the zones. */
-    uint32_t hears;        /* As NodeStatusReply.rooms_heard. */
-    uint32_t acted_out;    /* The verdict that the node has last acted on. */
-    bool members_answer;   /* Health has last found the control store and all its members in order. */
-    _Atomic bool sidelined; /* This node's room is out, and the node does not hear the other one. */
-    bool united;           /* As the witness last told NodeStatusReply.rooms_united. */
-    bool recalled, saving; /* The witness's file was read; is being read or written. */
+    uint64_t ring_epoch;         /* Of the ring that gave the zones. */
+    uint32_t hears;              /* As NodeStatusReply.rooms_heard. */
+    uint32_t acted_out;          /* The verdict that the node has last acted on. */
+    bool members_answer;         /* Health has last found the control store and all its members in order. */
+    _Atomic bool sidelined;      /* This node's room is out, and the node does not hear the other one. */
+    bool united;                 /* As the witness last told NodeStatusReply.rooms_united. */
+    bool recalled, saving;       /* The witness's file was read; is being read or written. */
     struct room_verdict verdict; /* The witness's. */
 };
 

@@ -26,8 +26,8 @@ struct class_rule {
 };
 
 struct class_fit {
-    bool confined;     /* False: the class has changed nothing in the builder. */
-    bool witness;      /* The builder lists one, so failure domains come first, and blobs stay off the witness. */
+    bool confined; /* False: the class has changed nothing in the builder. */
+    bool witness;  /* The builder lists one, so failure domains come first, and blobs stay off the witness. */
     unsigned borrowed; /* Replicas of a partition that the class cannot hold. */
 };
 

@@ -91,7 +91,8 @@ WAITS static int record_drives(struct cloud *cloud, const struct new_member *all
     int rc = drive_class ? drive_class_check(drive_class, err) : 0;
 
     if (rooms_is_witness(cloud))
-        return error_set(err, -E_CONFLICT, "a witness has one drive; 'ringstack repair replace' replaces that");
+        return error_set(err, -E_CONFLICT,
+                         "a witness has one drive; 'ringstack repair replace' replaces that");
     fresh.by_size = all->by_size;
     fresh.weight_per_byte = cluster_weight_per_byte(cloud);
     for (uint32_t i = 0; i < all->drive_count && rc == 0; i++) {

@@ -127,13 +127,16 @@ WAITS static int check_other_members(struct cloud *cloud, uint32_t dead, struct 
     for (uint32_t i = 0; i < cloud->plan->node_count; i++) {
         const Rs__ClusterNode *node = cloud->plan->nodes[i].record;
 
-        if (!node || node->left || !(node->roles & NODE_CONTROL) || node->id == dead || node->id == cloud->plan->node_id)
+        if (!node || node->left || !(node->roles & NODE_CONTROL) || node->id == dead ||
+            node->id == cloud->plan->node_id)
             continue;
         uint32_t id = node->id;
         if (!cluster_ask_node(cloud, i))
-            return error_set(err, -E_CONFLICT,
-                             "control node %u is down too; join with --roles that lack 'control', and add that role "
-                             "with 'cluster set-roles' once node %u is back or replaced", id, id);
+            return error_set(
+                err, -E_CONFLICT,
+                "control node %u is down too; join with --roles that lack 'control', and add that role "
+                "with 'cluster set-roles' once node %u is back or replaced",
+                id, id);
     }
     return 0;
 }

@@ -14,8 +14,9 @@ static int place_witness(struct cloud *cloud, struct new_member *member, uint32_
     if (!cluster_at_least(cloud, RELEASE_0_6))
         return error_set(err, -E_CONFLICT, "a witness can join once every node runs release 0.6");
     if (witness && witness->id != dead)
-        return error_set(err, -E_CONFLICT, "node %u is the witness; if that node is lost, join with --replace %u",
-                         witness->id, witness->id);
+        return error_set(err, -E_CONFLICT,
+                         "node %u is the witness; if that node is lost, join with --replace %u", witness->id,
+                         witness->id);
     if (member->node.roles != (NODE_CONTROL | NODE_STORAGE) || member->drive_count != 1)
         return error_set(err, -E_CONFLICT, "a witness has the roles control and storage, and one drive");
     member->node.region = access_record(cloud, cloud->plan->node_id)->region;
@@ -33,8 +34,8 @@ static int place_in_room(const struct cloud *cloud, Rs__ClusterNode *node, struc
                          region, region);
     if (node->zone == rooms->zone[0] || node->zone == rooms->zone[1])
         return 0;
-    return error_set(err, -E_CONFLICT, "this cloud has two rooms; give --zone %u or --zone %u", rooms->zone[0],
-                     rooms->zone[1]);
+    return error_set(err, -E_CONFLICT, "this cloud has two rooms; give --zone %u or --zone %u",
+                     rooms->zone[0], rooms->zone[1]);
 }
 
 int join_place(struct cloud *cloud, struct new_member *member, uint32_t dead, struct error *err)

@@ -208,8 +208,8 @@ static size_t count_in_group(struct group *groups, const struct health_finding *
 
 json_t *health_report_encode(const struct health_report *report)
 {
-    static const char *const room_losses[] = {[ROOM_LOSS_TOLERATED] = "tolerated",
-                                              [ROOM_LOSS_TOLERATED_IN_PART] = "tolerated in part"};
+    static const char *const room_losses[] = {
+        [ROOM_LOSS_TOLERATED] = "tolerated", [ROOM_LOSS_TOLERATED_IN_PART] = "tolerated in part"};
     struct group *groups = calloc(report->findings.count + 1, sizeof *groups);
     json_int_t left_out[HEALTH_CHECK_COUNT] = {0};
 

@@ -175,7 +175,7 @@ enum room_loss { ROOM_LOSS_NOT_TOLERATED, ROOM_LOSS_TOLERATED, ROOM_LOSS_TOLERAT
 /* A report starts as zeros. */
 struct health_report {
     enum health_level level, by_check[HEALTH_CHECK_COUNT];
-    bool levels_only;             /* The caller wants no lists. */
+    bool levels_only; /* The caller wants no lists. */
     enum room_loss room_loss;
     struct finding_list findings; /* The errors first. */
     struct finding_list near;     /* Subjects that pass so narrowly that an open alert must not clear yet. */

@@ -73,13 +73,15 @@ static bool is_exposed(const struct judging *j, const struct policy *p)
 
     if (!rooms_exist(rooms) || p->is_default || p->successor)
         return false;
-    return policy_needs_zone(j->cloud, p, region, rooms->zone[0]) || policy_needs_zone(j->cloud, p, region, rooms->zone[1]);
+    return policy_needs_zone(j->cloud, p, region, rooms->zone[0]) ||
+           policy_needs_zone(j->cloud, p, region, rooms->zone[1]);
 }
 
 /* NULL: the zone can be lost. A further policy that tolerates no drive was chosen for data that may be lost. */
 static const char *find_dependence(const struct judging *j, const Rs__ClusterNode *zone, char why[CAUSE_MAX])
 {
-    struct share proxies = count_nodes(j, zone, NODE_PROXY), voters = count_nodes(j, zone, NODE_STORAGE | NODE_PROXY);
+    struct share proxies = count_nodes(j, zone, NODE_PROXY),
+                 voters = count_nodes(j, zone, NODE_STORAGE | NODE_PROXY);
 
     for (const struct policy *p = j->plan->policies; p < j->plan->policies + j->plan->policy_count; p++) {
         if (p->removed || is_exposed(j, p) || (!p->is_default && !p->successor && policy_losses(p) == 0) ||
@@ -106,9 +108,10 @@ static bool check_zone(const struct judging *j, const Rs__ClusterNode *zone, uin
     if (!dependence)
         return false;
     if (zones == ROOMS)
-        fix = "run 'ringstack cluster two-rooms' on a proxy; 'ringstack cluster migrations' shows a conversion's progress";
-    found(j, CHECK_ZONE_NEEDED, HEALTH_WARN, subject_zone(zone), fix, "the loss of %s would stop the cloud: %s",
-          name_zone(zone, name), dependence);
+        fix = "run 'ringstack cluster two-rooms' on a proxy; 'ringstack cluster migrations' shows a "
+              "conversion's progress";
+    found(j, CHECK_ZONE_NEEDED, HEALTH_WARN, subject_zone(zone), fix,
+          "the loss of %s would stop the cloud: %s", name_zone(zone, name), dependence);
     return true;
 }
 
@@ -128,9 +131,11 @@ static const char *find_obstacle(const struct judging *j, char why[CAUSE_MAX])
     for (uint32_t i = 0; i < j->plan->node_count; i++) {
         const Rs__ClusterNode *node = present(j, i);
 
-        if (!node || !(node->roles & (NODE_CONTROL | NODE_PROXY)) || node->id == j->plan->node_id || j->cloud->detector->view[i].up)
+        if (!node || !(node->roles & (NODE_CONTROL | NODE_PROXY)) || node->id == j->plan->node_id ||
+            j->cloud->detector->view[i].up)
             continue;
-        snprintf(why, CAUSE_MAX, "%s %u is down", node_is_witness(node) ? "the witness, node" : "node", node->id);
+        snprintf(why, CAUSE_MAX, "%s %u is down", node_is_witness(node) ? "the witness, node" : "node",
+                 node->id);
         return why;
     }
     if (!j->cloud->rooms->members_answer)
@@ -138,7 +143,8 @@ static const char *find_obstacle(const struct judging *j, char why[CAUSE_MAX])
     if (!j->cloud->rooms->united)
         return "the witness has not yet found both rooms and all members of the control store in order";
     for (const struct policy *p = j->plan->policies; p < j->plan->policies + j->plan->policy_count; p++) {
-        struct stored_tolerance stored = p->removed ? (struct stored_tolerance){0} : cluster_survey_tolerance(j->cloud, p);
+        struct stored_tolerance stored =
+            p->removed ? (struct stored_tolerance){0} : cluster_survey_tolerance(j->cloud, p);
 
         if (p->removed || is_exposed(j, p) || (stored.verified && stored.most[RING_ZONE]))
             continue;
@@ -146,8 +152,10 @@ static const char *find_obstacle(const struct judging *j, char why[CAUSE_MAX])
             return "a drive is out of service";
         if (named_mutant("room-caught-up-early"))
             continue;
-        snprintf(why, CAUSE_MAX, stored.verified ? "some data of policy %s is in one room only"
-                                                 : "the data of policy %s is still being checked", p->name);
+        snprintf(why, CAUSE_MAX,
+                 stored.verified ? "some data of policy %s is in one room only"
+                                 : "the data of policy %s is still being checked",
+                 p->name);
         return why;
     }
     return NULL;
@@ -169,11 +177,13 @@ static void check_rooms(const struct judging *j, bool is_any_needed)
               "zone %u is out, so new data has two copies in the other room only", out);
     else if (r->known.silent)
         found(j, CHECK_ROOM_OUT, HEALTH_ERROR, SUBJECT_CLUSTER, "bring back the witness, or the silent room",
-              "this node hears no drive of one room, and the witness has not given that room up, so writes wait");
+              "this node hears no drive of one room, and the witness has not given that room up, so writes "
+              "wait");
     else if (obstacle)
-        found_routine(j, CHECK_ZONE_NEEDED, CATCH_UP_GRACE_S, SUBJECT_CLUSTER,
-                      "bring back what is down, and wait for repair; 'ringstack repair status' shows the progress",
-                      "the loss of a room is not tolerated now: %s", obstacle);
+        found_routine(
+            j, CHECK_ZONE_NEEDED, CATCH_UP_GRACE_S, SUBJECT_CLUSTER,
+            "bring back what is down, and wait for repair; 'ringstack repair status' shows the progress",
+            "the loss of a room is not tolerated now: %s", obstacle);
     else if (!is_any_needed)
         j->report->room_loss = ROOM_LOSS_TOLERATED;
 }
@@ -194,7 +204,8 @@ static void check_exposed_policies(const struct judging *j)
 /* Each room holds all data, so each must have room for what the fuller one holds. */
 static void check_space(const struct judging *j, const Rs__ClusterNode *zone)
 {
-    uint64_t size = rooms_usable_bytes(j->cloud, zone->zone), used[2] = {0}; /* Outside of the zone, and inside. */
+    uint64_t size = rooms_usable_bytes(j->cloud, zone->zone),
+             used[2] = {0}; /* Outside of the zone, and inside. */
     char name[ZONE_NAME_MAX], has[SIZE_TEXT_MAX], needs[SIZE_TEXT_MAX];
 
     for (uint32_t i = 0; i < j->plan->device_count; i++) {
@@ -208,7 +219,8 @@ static void check_space(const struct judging *j, const Rs__ClusterNode *zone)
     }
     uint64_t most = used[0] > used[1] ? used[0] : used[1];
     if (size && most > size / 100 * FILL_PERCENT_MAX)
-        found(j, CHECK_ZONE_CAPACITY, HEALTH_WARN, subject_zone(zone), "add drives to that room, or delete data",
+        found(j, CHECK_ZONE_CAPACITY, HEALTH_WARN, subject_zone(zone),
+              "add drives to that room, or delete data",
               "%s lacks the space to carry the cloud: its two copies take %s, and its drives can hold %s",
               name_zone(zone, name), size_text(needs, (long long)most), size_text(has, (long long)size));
 }
@@ -218,10 +230,12 @@ static void check_memory(const struct judging *j, const Rs__ClusterNode *zone)
     const json_t *zones = json_object_get(j->facts->hosts, "zones");
     char name[ZONE_NAME_MAX];
 
-    for (size_t i = 0; json_is_true(json_object_get(j->facts->hosts, "auto_restart")) && i < json_array_size(zones); i++) {
+    for (size_t i = 0;
+         json_is_true(json_object_get(j->facts->hosts, "auto_restart")) && i < json_array_size(zones); i++) {
         const json_t *one = json_array_get(zones, i);
 
-        if (json_number_of(one, "zone") != rooms_zone_of(j->cloud, zone->id) || !json_number_of(one, "shortfall_mib"))
+        if (json_number_of(one, "zone") != rooms_zone_of(j->cloud, zone->id) ||
+            !json_number_of(one, "shortfall_mib"))
             continue;
         found(j, CHECK_FAILOVER_CAPACITY, HEALTH_WARN, subject_zone(zone),
               "add a compute host to another zone, or shelve servers",

@@ -108,7 +108,8 @@ static bool needs_binding(const struct conversion *c)
 static bool needs_auto_restart(const struct conversion *c)
 {
     json_t *hosts = c->cloud->services->nova ? nova_hosts_report(c->cloud->services->nova) : NULL;
-    bool needs = json_array_size(json_object_get(hosts, "hosts")) && !json_is_true(json_object_get(hosts, "auto_restart"));
+    bool needs = json_array_size(json_object_get(hosts, "hosts")) &&
+                 !json_is_true(json_object_get(hosts, "auto_restart"));
 
     json_decref(hosts);
     return needs;
@@ -217,17 +218,21 @@ static void check_room(struct conversion *c, const struct room *room, const stru
     char has[SIZE_TEXT_MAX], needs[SIZE_TEXT_MAX];
 
     if (room->controls < other->controls || room->controls == 0)
-        say(c->needs, "zone %u needs as many control nodes as zone %u, and at least one; see 'ringstack cluster set-roles'",
+        say(c->needs,
+            "zone %u needs as many control nodes as zone %u, and at least one; see 'ringstack cluster "
+            "set-roles'",
             room->zone, other->zone);
     if (room->proxies == 0)
         say(c->needs, "zone %u needs a node with the proxy role", room->zone);
     if (room->computes == 0 && other->computes)
-        say(c->needs, "zone %u needs a node with the compute role, for the servers of zone %u", room->zone, other->zone);
+        say(c->needs, "zone %u needs a node with the compute role, for the servers of zone %u", room->zone,
+            other->zone);
     if (room->drives < COPIES_IN_A_ROOM)
-        say(c->needs, "zone %u needs %d drives in the rings, and has %u; see 'ringstack ring add'", room->zone,
-            COPIES_IN_A_ROOM, room->drives);
+        say(c->needs, "zone %u needs %d drives in the rings, and has %u; see 'ringstack ring add'",
+            room->zone, COPIES_IN_A_ROOM, room->drives);
     else if (moves && needed > usable / 100 * FILL_PERCENT_MAX)
-        say(c->needs, "zone %u needs more drives, evenly in its machines: two copies take up to %s, and it can hold %s",
+        say(c->needs,
+            "zone %u needs more drives, evenly in its machines: two copies take up to %s, and it can hold %s",
             room->zone, size_text(needs, (long long)needed), size_text(has, (long long)usable));
 }
 
@@ -240,7 +245,8 @@ WAITS static void check_witness(struct conversion *c)
         return;
     }
     bool is_up = cloud_device_ask(c->cloud, c->witness); /* The witness may have started a moment ago. */
-    uint64_t size = c->cloud->detector->room[c->witness - c->cloud->plan->devices].total_bytes ?: c->witness->size_bytes;
+    uint64_t size =
+        c->cloud->detector->room[c->witness - c->cloud->plan->devices].total_bytes ?: c->witness->size_bytes;
     if (!is_up)
         say(c->needs, "the witness's drive %u must be in service", c->witness->id);
     else if (estimate_metadata_bytes(c) > size / 100 * FILL_PERCENT_MAX)
@@ -257,12 +263,15 @@ static void check_policies(struct conversion *c)
         say(c->needs, "policy %s was removed; add replicated-6, and make that the default", target->name);
     for (uint32_t i = 0; i < plan->class_count; i++)
         if (has_to_move(c, plan->classes[i].policy))
-            say(c->needs, "storage class %s uses policy %s, which cannot move; give --keep %s", plan->classes[i].name,
-                plan->classes[i].policy->name, plan->classes[i].policy->name);
+            say(c->needs, "storage class %s uses policy %s, which cannot move; give --keep %s",
+                plan->classes[i].name, plan->classes[i].policy->name, plan->classes[i].policy->name);
     for (const struct policy *p = plan->policies; p < plan->policies + plan->policy_count; p++)
-        if (has_to_move(c, p) && class_of(c, p->name)[0] && strcmp(class_of(c, p->name), target_class(c)) != 0)
-            say(c->needs, "policy %s would leave its drive class %s; give --keep %s, or unbind it with "
-                "'ringstack cluster bind %s any'", p->name, class_of(c, p->name), p->name, p->name);
+        if (has_to_move(c, p) && class_of(c, p->name)[0] &&
+            strcmp(class_of(c, p->name), target_class(c)) != 0)
+            say(c->needs,
+                "policy %s would leave its drive class %s; give --keep %s, or unbind it with "
+                "'ringstack cluster bind %s any'",
+                p->name, class_of(c, p->name), p->name, p->name);
 }
 
 static bool moves_data(const struct conversion *c)
@@ -320,12 +329,14 @@ static void list_steps(struct conversion *c)
     if (strcmp(default_policy(plan)->name, target) != 0)
         say(c->steps, "%s, with two copies in each room, becomes the default policy", target);
     if (needs_binding(c))
-        say(c->steps, "%s uses the drive class %s", target, target_class(c)[0] ? target_class(c) : DRIVE_CLASS_ANY);
+        say(c->steps, "%s uses the drive class %s", target,
+            target_class(c)[0] ? target_class(c) : DRIVE_CLASS_ANY);
     if (needs_auto_restart(c))
         say(c->steps, "automatic restart is turned on, so that a lost room's servers start in the other");
     for (const struct policy *p = plan->policies; p < plan->policies + plan->policy_count; p++)
         if (has_to_move(c, p))
-            say(c->steps, "all data of policy %s moves to %s, and %s is removed for good", p->name, target, p->name);
+            say(c->steps, "all data of policy %s moves to %s, and %s is removed for good", p->name, target,
+                p->name);
     if (moves_data(c))
         say(c->steps, "that rewrites up to %s of data, and sends as much between the rooms",
             size_text(size, (long long)estimate_data_bytes(c)));
@@ -360,14 +371,16 @@ WAITS static int change_rings(const struct conversion *c, struct error *err)
         struct ring_edit edit = {c->witness, named.index};
 
         if (lacks_witness(c, &named) && !ring_moving(named.ring))
-            rc = ring_direct_apply(c->cloud, &(struct ring_direct){.ring = named.name, .edit = add_witness, .ctx = &edit}, err);
+            rc = ring_direct_apply(
+                c->cloud, &(struct ring_direct){.ring = named.name, .edit = add_witness, .ctx = &edit}, err);
     }
     return rc;
 }
 
 /* Takes the request. */
-WAITS static int call(struct cloud *cloud, int (*run)(struct cloud *, const json_t *, json_t **, struct error *),
-                      json_t *request, struct error *err)
+WAITS static int call(struct cloud *cloud,
+                      int (*run)(struct cloud *, const json_t *, json_t **, struct error *), json_t *request,
+                      struct error *err)
 {
     json_t *answer = NULL;
     int rc = run(cloud, request, &answer, err);
@@ -387,12 +400,15 @@ WAITS static int change_policies(const struct conversion *c, struct error *err)
         rc = call(c->cloud, cluster_add_policy, json_pack("{s:s}", "name", target), err);
     if (rc == 0 && needs_binding(c))
         rc = call(c->cloud, class_call_bind,
-                  json_pack("{s:s, s:s}", "subject", target, "class", target_class(c)[0] ? target_class(c) : DRIVE_CLASS_ANY), err);
+                  json_pack("{s:s, s:s}", "subject", target, "class",
+                            target_class(c)[0] ? target_class(c) : DRIVE_CLASS_ANY),
+                  err);
     if (rc == 0 && strcmp(default_policy(plan)->name, target) != 0)
         rc = call(c->cloud, growth_set_default, json_pack("{s:s}", "policy", target), err);
     for (const struct policy *p = plan->policies; rc == 0 && p < plan->policies + plan->policy_count; p++)
         if (has_to_move(c, p))
-            rc = call(c->cloud, growth_remove_policy, json_pack("{s:s, s:s}", "policy", p->name, "to", target), err);
+            rc = call(c->cloud, growth_remove_policy,
+                      json_pack("{s:s, s:s}", "policy", p->name, "to", target), err);
     return rc;
 }
 
@@ -405,15 +421,17 @@ WAITS static int apply(const struct conversion *c, const char **ret_waits, struc
         return cloud_store_error(err, rc);
     if (!any_lacks_witness(c))
         return change_policies(c, err);
-    *ret_waits = c->cloud->rebalance->paused ? "the rebalance is paused; run 'ringstack ring resume'"
-                                             : "the rings are moving; 'ringstack ring status' shows the progress";
+    *ret_waits = c->cloud->rebalance->paused
+                     ? "the rebalance is paused; run 'ringstack ring resume'"
+                     : "the rings are moving; 'ringstack ring status' shows the progress";
     return change_rings(c, err);
 }
 
 static int check_request(const struct conversion *c, struct error *err)
 {
     if (!c->cloud->plan->stored || !c->cloud->plan->etcd_own)
-        return error_set(err, -E_CONFLICT, "two rooms need a cluster made by 'cluster init' that runs its own etcd");
+        return error_set(err, -E_CONFLICT,
+                         "two rooms need a cluster made by 'cluster init' that runs its own etcd");
     for (size_t i = 0; i < json_array_size(c->keep); i++) {
         const char *name = json_string_value(json_array_get(c->keep, i));
 
@@ -425,8 +443,10 @@ static int check_request(const struct conversion *c, struct error *err)
 
 int two_rooms_call(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
-    struct conversion c = {
-        .cloud = cloud, .keep = json_object_get(request, "keep"), .needs = json_array(), .steps = json_array()};
+    struct conversion c = {.cloud = cloud,
+                           .keep = json_object_get(request, "keep"),
+                           .needs = json_array(),
+                           .steps = json_array()};
     const char *waits = NULL;
     struct arena arena;
     int rc = check_request(&c, err);

@@ -85,7 +85,8 @@ static bool is_excused(const struct watcher *w, const struct cloud_device *drive
 {
     uint32_t out = rooms_out(&w->cloud->rooms->known, now);
 
-    return rebuild_in_maintenance(&w->settings, drive->node) || (out && drive->zone == out && !named_mutant("room-rebuilt"));
+    return rebuild_in_maintenance(&w->settings, drive->node) ||
+           (out && drive->zone == out && !named_mutant("room-rebuilt"));
 }
 
 static void update_states(struct watcher *w)

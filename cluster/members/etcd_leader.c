@@ -10,7 +10,8 @@ static bool may_lead(const struct cloud *cloud, uint32_t place)
     const Rs__ClusterNode *node = cloud->plan->nodes[place].record;
 
     return node && !node->left && node->roles & NODE_CONTROL && !node_is_witness(node) &&
-           cloud->detector->view[place].up && node->zone != rooms_out(&cloud->rooms->known, env_now(cloud->env));
+           cloud->detector->view[place].up &&
+           node->zone != rooms_out(&cloud->rooms->known, env_now(cloud->env));
 }
 
 void etcd_leader_leave_witness(struct cloud *cloud)

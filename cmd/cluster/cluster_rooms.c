@@ -38,7 +38,8 @@ static int convert(struct client *c, const struct cli_list *keep)
 
         if (ask(c, keep, true, &answer))
             return client_failed(c);
-        size_t needs = print_list(answer, "needs", "The conversion has stopped. Run the command again after this:");
+        size_t needs =
+            print_list(answer, "needs", "The conversion has stopped. Run the command again after this:");
         const char *waits = string_of(answer, "waits");
         if (waits[0] && strcmp(waits, shown) != 0)
             printf("waiting: %s\n", waits);
@@ -60,12 +61,15 @@ int cluster_run_two_rooms(int argc, char **argv)
     struct cli_list keep = {0};
     bool yes = false;
     const struct cli_option options[] = {
-        {"yes", CLI_BOOL, NULL, "convert the cloud (default: only say what that needs and moves)", &yes, 0, 0},
-        {"keep", CLI_LIST, "POLICY", "leave this policy and its data as they are; may be repeated", &keep, 0, 0},
+        {"yes", CLI_BOOL, NULL, "convert the cloud (default: only say what that needs and moves)", &yes, 0,
+         0},
+        {"keep", CLI_LIST, "POLICY", "leave this policy and its data as they are; may be repeated", &keep, 0,
+         0},
         CLI_END};
-    struct client c = {.command = {"ringstack cluster two-rooms",
-                                   "Keep all data in two rooms, so that the cloud survives the loss of either.", NULL,
-                                   0, 0, options}};
+    struct client c = {
+        .command = {"ringstack cluster two-rooms",
+                    "Keep all data in two rooms, so that the cloud survives the loss of either.", NULL, 0, 0,
+                    options}};
     json_t *answer = NULL;
     int status = client_parse(&c, argc, argv);
 

@@ -23,5 +23,6 @@ int cloud_shares_start(struct cloud *cloud, const char *directory, struct error 
                                                .serve_disk = serve_disk,
                                                .ctx = cloud};
 
-    return directory ? share_host_start(&options, &cloud->process->shares, err) : error_set(err, -ENOMEM, "no memory");
+    return directory ? share_host_start(&options, &cloud->process->shares, err)
+                     : error_set(err, -ENOMEM, "no memory");
 }

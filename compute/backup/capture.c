@@ -286,7 +286,8 @@ WAITS static int snapshot_volume(struct attempt *a, Rs__RecoveryPoint *point, co
     if (cinder_volume_get(a->services->cinder, point->source_id, a->arena, &volume) != 0 || !volume.is_share)
         return snapshot_disks(a, point, instant, attempt_deadline(a));
     point->taken_at = recovery_now_us(a->recovery);
-    int rc = cinder_share_snapshot(a->services->cinder, point->source_id, instant->snapshots, &frozen, a->err);
+    int rc =
+        cinder_share_snapshot(a->services->cinder, point->source_id, instant->snapshots, &frozen, a->err);
     if (frozen)
         point->consistency = "frozen";
     return rc;

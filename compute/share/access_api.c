@@ -3,7 +3,12 @@
 #include "compute/share/private.h"
 #include "proxy/block/api/private.h"
 
-enum { VERSION_QUEUED_STATES = 28, VERSION_METADATA = 45, IPV6_BITS = 128, PREFIX_BITS_MAX = 99 /* Ganesha reads two digits. */ };
+enum {
+    VERSION_QUEUED_STATES = 28,
+    VERSION_METADATA = 45,
+    IPV6_BITS = 128,
+    PREFIX_BITS_MAX = 99 /* Ganesha reads two digits. */
+};
 
 static const char *state_of(const struct rest_call *call, const Rs__ShareRule *rule)
 {
@@ -29,8 +34,8 @@ static json_t *rule_json(struct rest_call *call, const Rs__ShareRule *rule, cons
     json_t *object = rest_show(call, fields, REST_COUNT(fields), &rule->base, false);
 
     json_object_update_new(object, json_pack("{s:s, s:s, s:s, s:s*}", "access_type", "ip", "access_level",
-                                             rule->read_only ? "ro" : "rw", "state", state_of(call, rule), "share_id",
-                                             share_id));
+                                             rule->read_only ? "ro" : "rw", "state", state_of(call, rule),
+                                             "share_id", share_id));
     return object;
 }
 
@@ -50,18 +55,23 @@ static int read_clients(struct rest_call *call, const Rs__ShareSettings *share, 
     bool is_clean = true;
 
     if (!share_text_is(rest_text(call, "access_type"), "ip"))
-        return rest_fail(call, 400, "access_type %s is not supported. Use ip.", rest_text(call, "access_type"));
-    if (!prefix_or_ip_parse(access_to, &wanted) || (strchr(access_to, '/') && !prefix_parse(access_to, &other, &is_clean)))
+        return rest_fail(call, 400, "access_type %s is not supported. Use ip.",
+                         rest_text(call, "access_type"));
+    if (!prefix_or_ip_parse(access_to, &wanted) ||
+        (strchr(access_to, '/') && !prefix_parse(access_to, &other, &is_clean)))
         return rest_fail(call, 400, "access_to must be an IP address, or a network such as 10.0.0.0/24.");
     if (!is_clean)
         return rest_fail(call, 400, "%s has host bits. Give the address alone, or the network %s.", access_to,
                          prefix_text(wanted, (char[PREFIX_TEXT_MAX]){0}));
     if (wanted.bits > PREFIX_BITS_MAX && wanted.bits != IPV6_BITS)
-        return rest_fail(call, 400, "A prefix of %d bits is not supported. Give single addresses, or a prefix of up to %d bits.",
-                         wanted.bits, PREFIX_BITS_MAX);
+        return rest_fail(
+            call, 400,
+            "A prefix of %d bits is not supported. Give single addresses, or a prefix of up to %d bits.",
+            wanted.bits, PREFIX_BITS_MAX);
     for (size_t i = 0; i < share->n_rules; i++)
-        if (share->rules[i]->state != RULE_STATE(DENYING) && prefix_or_ip_parse(share->rules[i]->access_to, &other) &&
-            other.bits == wanted.bits && ip_equal(other.first, wanted.first))
+        if (share->rules[i]->state != RULE_STATE(DENYING) &&
+            prefix_or_ip_parse(share->rules[i]->access_to, &other) && other.bits == wanted.bits &&
+            ip_equal(other.first, wanted.first))
             return rest_fail(call, 400, "Share access ip:%s exists.", access_to);
     return 0;
 }
@@ -76,8 +86,10 @@ static int allow(struct rest_call *call)
     if (v == NULL)
         return call->status;
     Rs__ShareSettings *share = v->share;
-    if (share->blank || share_text_is(v->status, "deleting")) /* Nothing is written to a disk that may be formatted. */
-        return rest_fail(call, 400, "Invalid share: the status of share %s is %s. Wait until it is available.", v->id,
+    if (share->blank ||
+        share_text_is(v->status, "deleting")) /* Nothing is written to a disk that may be formatted. */
+        return rest_fail(call, 400,
+                         "Invalid share: the status of share %s is %s. Wait until it is available.", v->id,
                          share_status(v));
     if (share->n_rules >= SHARE_RULES_MAX)
         return rest_fail(call, 413, "A share has up to %d access rules.", SHARE_RULES_MAX);
@@ -107,7 +119,8 @@ static int deny(struct rest_call *call)
     Rs__ShareRule *rule = v ? rule_of(v, rest_text(call, "access_id")) : NULL;
 
     if (rule == NULL)
-        return v ? rest_fail(call, 404, "Access rule %s could not be found.", rest_text(call, "access_id")) : call->status;
+        return v ? rest_fail(call, 404, "Access rule %s could not be found.", rest_text(call, "access_id"))
+                 : call->status;
     rule->state = RULE_STATE(DENYING);
     rule->updated_at = rest_now_us(call);
     return rest_put(call, record, &v->base);
@@ -223,18 +236,20 @@ static const struct rest_field allow_fields[] = {
     {.name = "metadata", REST_PAIRS, REST_NULL},
 };
 static const struct rest_field deny_fields[] = {{.name = "access_id", REST_TEXT, REST_REQUIRED}};
-static const struct rest_object allow_body = {REST_TABLE(allow_fields)}, deny_body = {REST_TABLE(deny_fields)},
-                                pairs_body = {.pairs = true}, any_body = {.any = true};
+static const struct rest_object allow_body = {REST_TABLE(allow_fields)},
+                                deny_body = {REST_TABLE(deny_fields)}, pairs_body = {.pairs = true},
+                                any_body = {.any = true};
 
 static const struct rest_route routes[] = {
     SHARE_ACTION("share:allow_access", POLICY_MEMBER, allow, 200, "allow_access", &allow_body),
     SHARE_ACTION("share:deny_access", POLICY_MEMBER, deny, 202, "deny_access", &deny_body),
     SHARE_ACTION("share:access_get_all", POLICY_READER, list_by_action, 200, "access_list", &any_body),
     {"share_access_rule:index", "GET", "/share-access-rules", POLICY_READER, list, .since = VERSION_METADATA},
-    {"share_access_rule:get", "GET", "/share-access-rules/{id}", POLICY_READER, show, .since = VERSION_METADATA},
-    {"share_access_metadata:update", "PUT", "/share-access-rules/{id}/metadata", POLICY_MEMBER, put_metadata, 200,
-     "metadata", &pairs_body, VERSION_METADATA, 0},
-    {"share_access_metadata:delete", "DELETE", "/share-access-rules/{id}/metadata/{key}", POLICY_MEMBER, delete_metadata,
+    {"share_access_rule:get", "GET", "/share-access-rules/{id}", POLICY_READER, show,
      .since = VERSION_METADATA},
+    {"share_access_metadata:update", "PUT", "/share-access-rules/{id}/metadata", POLICY_MEMBER, put_metadata,
+     200, "metadata", &pairs_body, VERSION_METADATA, 0},
+    {"share_access_metadata:delete", "DELETE", "/share-access-rules/{id}/metadata/{key}", POLICY_MEMBER,
+     delete_metadata, .since = VERSION_METADATA},
 };
 const struct rest_routes share_access_routes = {routes, REST_COUNT(routes)};

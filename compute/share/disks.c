@@ -10,7 +10,8 @@
 enum { FREEZE_CALL_S = SHARE_FREEZE_WAIT_S + 5 };
 
 /* The mirror may be behind, and a host that has lost the share would then take the disk from its successor. */
-WAITS static int read_server(struct manila *manila, const char *id, struct arena *arena, const Rs__ShareServer **ret)
+WAITS static int read_server(struct manila *manila, const char *id, struct arena *arena,
+                             const Rs__ShareServer **ret)
 {
     const struct mirror *mirror = neutron_mirror(manila->neutron);
     const char *key = arena_printf(arena, "%s%s%s", mirror->prefix, neutron_kinds[SHARE_SERVER].prefix, id);
@@ -23,7 +24,8 @@ WAITS static int read_server(struct manila *manila, const char *id, struct arena
     return *ret ? 0 : -E_CORRUPT;
 }
 
-int manila_check_host(struct manila *manila, const char *id, uint32_t node, struct slice placement, struct error *err)
+int manila_check_host(struct manila *manila, const char *id, uint32_t node, struct slice placement,
+                      struct error *err)
 {
     const Rs__ShareServer *server = NULL;
     uint64_t claimed = 0;
@@ -42,7 +44,8 @@ int manila_check_host(struct manila *manila, const char *id, uint32_t node, stru
     return host && host->node == node ? 0 : error_set(err, -EACCES, "share %s is not on that host", id);
 }
 
-WAITS static int ask_host(const struct manila *manila, uint32_t node, const char *id, bool thaw, struct error *err)
+WAITS static int ask_host(const struct manila *manila, uint32_t node, const char *id, bool thaw,
+                          struct error *err)
 {
     struct rpc *rpc = manila->nova->options.rpc;
     struct rpc_message *message = rpc_message_new(), *reply = NULL;
@@ -52,7 +55,8 @@ WAITS static int ask_host(const struct manila *manila, uint32_t node, const char
     request.id = (char *)id;
     request.thaw = thaw;
     if (message && (message->head = record_copy(&message->arena, &request.base)))
-        rc = rpc_call(rpc, node, METHOD_SHARE_FREEZE, 0, message, env_now(manila->rest.env) + FREEZE_CALL_S * NS_PER_S, &reply, err);
+        rc = rpc_call(rpc, node, METHOD_SHARE_FREEZE, 0, message,
+                      env_now(manila->rest.env) + FREEZE_CALL_S * NS_PER_S, &reply, err);
     rpc_message_unref(message);
     rpc_message_unref(reply);
     return rc;
@@ -73,15 +77,17 @@ json_t *manila_troubles(struct manila *manila)
     const struct mirror *volumes = manila->rest.borrowed;
     json_t *troubles = json_array();
 
-    for (const struct mirror_record *r = volumes->first[mirror_kind_of(volumes, "volume/")]; r; r = r->after) {
+    for (const struct mirror_record *r = volumes->first[mirror_kind_of(volumes, "volume/")]; r;
+         r = r->after) {
         const Rs__CinderVolume *v = MIRROR_MESSAGE(r, Rs__CinderVolume);
 
         if (v->share == NULL || !v->share->served)
             continue;
         const char *why = v->share->fault[0] ? v->share->fault : share_outage(manila, v->id);
         if (why)
-            json_array_append_new(troubles, json_pack("{s:s, s:s, s:s, s:s, s:s}", "id", v->id, "name", v->name, "project",
-                                                      v->project_id, "host", share_host(manila, v->id), "why", why));
+            json_array_append_new(troubles, json_pack("{s:s, s:s, s:s, s:s, s:s}", "id", v->id, "name",
+                                                      v->name, "project", v->project_id, "host",
+                                                      share_host(manila, v->id), "why", why));
     }
     return troubles;
 }

@@ -28,8 +28,9 @@ static json_t *subnet_json(struct rest_call *call, const Rs__ShareNetwork *netwo
 {
     json_t *object = rest_show(call, fields, REST_COUNT(fields), &network->base, false);
 
-    json_object_update_new(object, json_pack("{s:n, s:s, s:O}", "availability_zone", "share_network_id", network->id,
-                                             "share_network_name", json_object_get(object, "name")));
+    json_object_update_new(object,
+                           json_pack("{s:n, s:s, s:O}", "availability_zone", "share_network_id", network->id,
+                                     "share_network_name", json_object_get(object, "name")));
     json_object_del(object, "name");
     json_object_del(object, "description");
     json_object_del(object, "project_id");
@@ -43,7 +44,8 @@ static json_t *network_json(struct rest_call *call, const Rs__ShareNetwork *netw
     if (!brief && call->version >= VERSION_SUBNETS)
         json_object_set_new(object, "share_network_subnets", json_pack("[o]", subnet_json(call, network)));
     if (!brief && call->version >= VERSION_STATUS)
-        json_object_update_new(object, json_pack("{s:s, s:b}", "status", "active", "security_service_update_support", false));
+        json_object_update_new(
+            object, json_pack("{s:s, s:b}", "status", "active", "security_service_update_support", false));
     if (!brief && call->version >= VERSION_ALLOCATIONS)
         json_object_set_new(object, "network_allocation_update_support", json_false());
     return object;
@@ -68,7 +70,9 @@ static int list(struct rest_call *call)
                                        .field_count = REST_COUNT(fields),
                                        .show = show_listed};
 
-    if (share_refuse_filters(call, "created_since created_before security_service_id network_type segmentation_id cidr ip_version"))
+    if (share_refuse_filters(
+            call,
+            "created_since created_before security_service_id network_type segmentation_id cidr ip_version"))
         return call->status;
     return rest_list(call, &networks);
 }
@@ -86,7 +90,8 @@ static int show_subnets(struct rest_call *call)
 
     if (record == NULL)
         return call->status;
-    return rest_answer_one(call, "share_network_subnets", json_pack("[o]", subnet_json(call, NETWORK_RECORD_OF(record))));
+    return rest_answer_one(call, "share_network_subnets",
+                           json_pack("[o]", subnet_json(call, NETWORK_RECORD_OF(record))));
 }
 
 static int show_subnet(struct rest_call *call)
@@ -104,14 +109,17 @@ static int refuse_subnets(struct rest_call *call)
 {
     if (rest_find(call, SHARE_NETWORK, call->param[0], "Share network") == NULL)
         return call->status;
-    return rest_fail(call, 400, "Adding and deleting subnets is not supported. A share network has one, for all availability zones.");
+    return rest_fail(
+        call, 400,
+        "Adding and deleting subnets is not supported. A share network has one, for all availability zones.");
 }
 
 static int refuse_action(struct rest_call *call)
 {
     if (rest_find(call, SHARE_NETWORK, call->param[0], "Share network") == NULL)
         return call->status;
-    return rest_fail(call, 400, "Security services and the other actions of share networks are not supported.");
+    return rest_fail(call, 400,
+                     "Security services and the other actions of share networks are not supported.");
 }
 
 static int fill(struct rest_call *call, Rs__ShareNetwork *network)
@@ -121,7 +129,9 @@ static int fill(struct rest_call *call, Rs__ShareNetwork *network)
     rest_fill(call, call->route->body, &network->base);
     if (network->neutron_subnet_id[0] && !network->neutron_net_id[0])
         return rest_fail(call, 400, "Give neutron_net_id with neutron_subnet_id.");
-    return network->neutron_net_id[0] ? share_network_check(call, network->neutron_net_id, network->neutron_subnet_id) : 0;
+    return network->neutron_net_id[0]
+               ? share_network_check(call, network->neutron_net_id, network->neutron_subnet_id)
+               : 0;
 }
 
 static int create(struct rest_call *call)
@@ -162,13 +172,16 @@ static int update(struct rest_call *call)
         return call->status;
     const Rs__ShareNetwork *old = NETWORK_RECORD_OF(record);
     if ((!share_text_is(old->neutron_net_id, network->neutron_net_id) ||
-         !share_text_is(old->neutron_subnet_id, network->neutron_subnet_id)) && is_in_use(call, network->id))
-        return rest_fail(call, 403, "Share network %s has shares, so only its name and description can change.", network->id);
+         !share_text_is(old->neutron_subnet_id, network->neutron_subnet_id)) &&
+        is_in_use(call, network->id))
+        return rest_fail(call, 403,
+                         "Share network %s has shares, so only its name and description can change.",
+                         network->id);
     rest_put(call, record, &network->base);
     return answer_network(call, network);
 }
 
-static int delete(struct rest_call *call)
+static int delete (struct rest_call *call)
 {
     const struct mirror_record *record = rest_find(call, SHARE_NETWORK, call->param[0], "Share network");
 
@@ -180,23 +193,30 @@ static int delete(struct rest_call *call)
     return 0;
 }
 
-static const struct rest_field body_fields[] = {SHARE_TEXT("name"),           SHARE_TEXT("description"),
-                                                SHARE_TEXT("neutron_net_id"), SHARE_TEXT("neutron_subnet_id"),
-                                                SHARE_OTHER("nova_net_id"),   SHARE_OTHER("availability_zone")};
+static const struct rest_field body_fields[] = {
+    SHARE_TEXT("name"),           SHARE_TEXT("description"),
+    SHARE_TEXT("neutron_net_id"), SHARE_TEXT("neutron_subnet_id"),
+    SHARE_OTHER("nova_net_id"),   SHARE_OTHER("availability_zone")};
 static const struct rest_object body = {REST_TABLE(body_fields)};
 
 static const struct rest_route routes[] = {
     {"share_network:index", "GET", "/share-networks", POLICY_READER, list, .status = 200},
     {"share_network:detail", "GET", "/share-networks/detail", POLICY_READER, list, .status = 200},
-    {"share_network:create", "POST", "/share-networks", POLICY_MEMBER, create, 200, "share_network", &body, 0, 0},
+    {"share_network:create", "POST", "/share-networks", POLICY_MEMBER, create, 200, "share_network", &body, 0,
+     0},
     {"share_network:show", "GET", "/share-networks/{id}", POLICY_READER, show, .status = 200},
-    {"share_network:update", "PUT", "/share-networks/{id}", POLICY_MEMBER, update, 200, "share_network", &body, 0, 0},
+    {"share_network:update", "PUT", "/share-networks/{id}", POLICY_MEMBER, update, 200, "share_network",
+     &body, 0, 0},
     {"share_network:delete", "DELETE", "/share-networks/{id}", POLICY_MEMBER, delete, .status = 202},
-    {"share_network:update", "POST", "/share-networks/{id}/action", POLICY_MEMBER, refuse_action, .status = 202},
-    {"share_network_subnet:index", "GET", "/share-networks/{id}/subnets", POLICY_READER, show_subnets, .since = VERSION_SUBNETS},
-    {"share_network_subnet:show", "GET", "/share-networks/{id}/subnets/{subnet}", POLICY_READER, show_subnet, .since = VERSION_SUBNETS},
-    {"share_network_subnet:create", "POST", "/share-networks/{id}/subnets", POLICY_MEMBER, refuse_subnets, .since = VERSION_SUBNETS},
-    {"share_network_subnet:delete", "DELETE", "/share-networks/{id}/subnets/{subnet}", POLICY_MEMBER, refuse_subnets,
+    {"share_network:update", "POST", "/share-networks/{id}/action", POLICY_MEMBER, refuse_action,
+     .status = 202},
+    {"share_network_subnet:index", "GET", "/share-networks/{id}/subnets", POLICY_READER, show_subnets,
      .since = VERSION_SUBNETS},
+    {"share_network_subnet:show", "GET", "/share-networks/{id}/subnets/{subnet}", POLICY_READER, show_subnet,
+     .since = VERSION_SUBNETS},
+    {"share_network_subnet:create", "POST", "/share-networks/{id}/subnets", POLICY_MEMBER, refuse_subnets,
+     .since = VERSION_SUBNETS},
+    {"share_network_subnet:delete", "DELETE", "/share-networks/{id}/subnets/{subnet}", POLICY_MEMBER,
+     refuse_subnets, .since = VERSION_SUBNETS},
 };
 const struct rest_routes share_network_routes = {routes, REST_COUNT(routes)};

@@ -47,8 +47,9 @@ static bool takes_more(const struct manila *manila, const Rs__NeutronHost *host,
     const Rs__NovaHost *machine = host_find(hosts_of(manila), host->name);
 
     return machine && !machine->disabled && !host_is_leaving(machine) &&
-           schedule_alive(hosts_of(manila), machine, now_us(manila)) && host_takes_more(manila->neutron, host) &&
-           !host_is_late(manila->neutron, host) && host_has_link(networks_of(manila), host, network_id);
+           schedule_alive(hosts_of(manila), machine, now_us(manila)) &&
+           host_takes_more(manila->neutron, host) && !host_is_late(manila->neutron, host) &&
+           host_has_link(networks_of(manila), host, network_id);
 }
 
 /* The other host with the fewest shares; "": none takes this one. */
@@ -61,8 +62,8 @@ static const char *choose_host(const struct manila *manila, const Rs__ShareServe
         const Rs__NeutronHost *host = NETWORK_HOST_OF(r);
         uint32_t count = mirror_count_by(networks_of(manila), SHARE_SERVER, "host", host->name);
 
-        if (count < least && !share_text_is(host->name, server->host) && can_serve(manila, host, network_id) &&
-            takes_more(manila, host, network_id)) {
+        if (count < least && !share_text_is(host->name, server->host) &&
+            can_serve(manila, host, network_id) && takes_more(manila, host, network_id)) {
             least = count;
             best = host->name;
         }
@@ -93,12 +94,8 @@ static bool is_off_the_network(const struct manila *manila, const char *name)
 static bool has_let_go(const struct manila *manila, const Rs__ShareServer *server)
 {
     const Rs__ShareReport *report = share_report(networks_of(manila), server);
-    const Rs__NovaHost *host = host_find(hosts_of(manila), server->host);
 
-    if ((server->stopped || server->leaving) && report && !report->serving)
-        return true;
-    /* No other host takes over a stopped share, and this one loses its right to the disk. */
-    return server->stopped && (host == NULL || !schedule_alive(hosts_of(manila), host, now_us(manila)));
+    return (server->stopped || server->leaving) && report && !report->serving;
 }
 
 static bool should_leave(const struct manila *manila, const Rs__ShareServer *server)
@@ -129,12 +126,14 @@ static bool plan(const struct manila *manila, const Rs__ShareServer *server, Rs_
     if (is_released || is_off_the_network(manila, server->host)) {
         const char *other = server->stopped ? "" : choose_host(manila, server);
         bool is_known = mirror_get(networks_of(manila), NETWORK_HOST, server->host) != NULL;
-        if (server->stopped || other[0] || !is_known) /* Without another, the same host goes on when it can. */
+        if (server->stopped || other[0] ||
+            !is_known) /* Without another, the same host goes on when it can. */
             next->host = (char *)other;
         next->leaving = false;
         return is_released || next->host != server->host;
     }
-    next->leaving = !server->stopped && !server->leaving && should_leave(manila, server) && choose_host(manila, server)[0];
+    next->leaving = !server->stopped && !server->leaving && should_leave(manila, server) &&
+                    choose_host(manila, server)[0];
     return next->leaving;
 }
 
@@ -173,7 +172,8 @@ static int place(struct rest_call *call)
         return 0;
     const Rs__ShareServer *server = SERVER_RECORD_OF(record);
     if (!has_volume(manila, server->id)) { /* A recovery of the cloud has dropped the record. */
-        share_require(call->txn, manila->rest.borrowed, rest_str(call, arena_printf(call->arena, "volume/%s", server->id)), NULL);
+        share_require(call->txn, manila->rest.borrowed,
+                      rest_str(call, arena_printf(call->arena, "volume/%s", server->id)), NULL);
         share_server_drop(call, record);
         return 0;
     }
@@ -201,7 +201,8 @@ static int place(struct rest_call *call)
 
 static bool wants(void *manila, const struct mirror_record *record)
 {
-    return !has_volume(manila, SERVER_RECORD_OF(record)->id) || plan(manila, SERVER_RECORD_OF(record), &(Rs__ShareServer){0});
+    return !has_volume(manila, SERVER_RECORD_OF(record)->id) ||
+           plan(manila, SERVER_RECORD_OF(record), &(Rs__ShareServer){0});
 }
 
 WAITS static int make(void *manila, const char *key, uint32_t tries, struct arena *arena, struct error *err)
@@ -210,10 +211,11 @@ WAITS static int make(void *manila, const char *key, uint32_t tries, struct aren
     const char *id = key + strlen(neutron_kinds[SHARE_SERVER].prefix);
 
     (void)tries, (void)arena;
-    int rc = rest_inside(neutron_rest(move.manila->neutron), &(struct rest_inside){.param = id, .arg = &move}, place, err);
+    int rc = rest_inside(neutron_rest(move.manila->neutron), &(struct rest_inside){.param = id, .arg = &move},
+                         place, err);
     if (rc == 0 && move.to[0])
-        log_event_with(LOG_EVENT(LOG_INFO, "share.host", .kind = "share", .id = id), "host=%s was=%s", move.to,
-                       move.from[0] ? move.from : "-");
+        log_event_with(LOG_EVENT(LOG_INFO, "share.host", .kind = "share", .id = id), "host=%s was=%s",
+                       move.to, move.from[0] ? move.from : "-");
     return rc;
 }
 
@@ -233,8 +235,9 @@ static void look_at_hosts(const struct manila *manila)
         const Rs__NeutronHost *host = NETWORK_HOST_OF(r);
         const Rs__NovaHost *machine = host_find(hosts, host->name);
 
-        if (machine == NULL || machine->disabled || host_is_leaving(machine) || host->n_links_down || host->n_gateways ||
-            !schedule_alive(hosts, machine, now_us(manila)) || !host_has_feature(host, HOST_SHARE_FEATURE))
+        if (machine == NULL || machine->disabled || host_is_leaving(machine) || host->n_links_down ||
+            host->n_gateways || !schedule_alive(hosts, machine, now_us(manila)) ||
+            !host_has_feature(host, HOST_SHARE_FEATURE))
             look_at_host(manila, host->name);
     }
 }
@@ -273,7 +276,8 @@ static void network_changed(void *ctx, const char *key)
 static void host_changed(void *manila, const char *key)
 {
     if (networks_of(manila)->first[SHARE_SERVER] &&
-        (key == NULL || id_of(key, nova_kinds[SERVER_HOST].prefix) || id_of(key, nova_kinds[HOST_LEASE].prefix)))
+        (key == NULL || id_of(key, nova_kinds[SERVER_HOST].prefix) ||
+         id_of(key, nova_kinds[HOST_LEASE].prefix)))
         look_at_hosts(manila);
 }
 
@@ -315,12 +319,12 @@ const char *share_outage(const struct manila *manila, const char *id)
 {
     const struct mirror_record *record = mirror_get(networks_of(manila), SHARE_SERVER, id);
 
-    if (record == NULL || SERVER_RECORD_OF(record)->stopped)
+    if (record == NULL)
         return NULL;
     const Rs__ShareServer *server = SERVER_RECORD_OF(record);
     const Rs__NovaHost *host = host_find(hosts_of(manila), server->host);
     if (!server->host[0])
-        return "no compute host takes it";
+        return server->stopped ? NULL : "no compute host takes it";
     if (host == NULL || schedule_alive(hosts_of(manila), host, now_us(manila)))
         return NULL;
     if (is_off_the_network(manila, server->host))

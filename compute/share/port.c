@@ -55,7 +55,8 @@ int share_network_check(struct rest_call *call, const char *network_id, const ch
 
 /* --- Making the port. --- */
 
-static Rs__NeutronRule *admit_nfs(struct rest_call *call, const Rs__NeutronSecurityGroup *group, char *ethertype)
+static Rs__NeutronRule *admit_nfs(struct rest_call *call, const Rs__NeutronSecurityGroup *group,
+                                  char *ethertype)
 {
     Rs__NeutronRule *rule = record_new(call->arena, &rs__neutron_rule__descriptor);
 
@@ -90,7 +91,8 @@ static char *own_group(struct rest_call *call, const char *project)
     group.created_at = group.updated_at = rest_now_us(call);
     if (!group_rules_first(call->txn, &group, false))
         return NULL;
-    Rs__NeutronRule *rules[] = {group.rules[0], group.rules[1], admit_nfs(call, &group, "IPv4"), admit_nfs(call, &group, "IPv6")};
+    Rs__NeutronRule *rules[] = {group.rules[0], group.rules[1], admit_nfs(call, &group, "IPv4"),
+                                admit_nfs(call, &group, "IPv6")};
     if (!rules[2] || !rules[3])
         return NULL;
     group.rules = rules;
@@ -133,7 +135,8 @@ static const struct mirror_record *find_network(struct rest_call *call, const Rs
                     neutron_granted(call->mirror, v->share->network_id, ACCESS_SHARED, v->project_id) ||
                     v->share->network_granted))
         return network;
-    if (!v->share->blank && neutron_networks_of(neutron_of(call), call, v->project_id, &id, 1))
+    if ((!v->share->blank || !v->share->network_id[0]) &&
+        neutron_networks_of(neutron_of(call), call, v->project_id, &id, 1))
         return mirror_get(call->mirror, NETWORK, id);
     rest_fail(call, 400, "The share's network is gone. It is served once the project has a network.");
     return NULL;
@@ -145,7 +148,8 @@ static bool is_free(const struct mirror *mirror, const char *network_id, const c
     struct prefix prefix;
     struct ip ip;
 
-    if (!ip_parse(address, &ip) || mirror_key(key, "%s/%s", network_id, address) || mirror_get(mirror, CLAIM, key))
+    if (!ip_parse(address, &ip) || mirror_key(key, "%s/%s", network_id, address) ||
+        mirror_get(mirror, CLAIM, key))
         return false;
     MIRROR_EACH_BY(subnet, mirror, SUBNET, "network_id", network_id)
         if (prefix_parse(SUBNET_OF(subnet)->cidr, &prefix, NULL) && prefix_has(prefix, ip))
@@ -167,13 +171,14 @@ Rs__NeutronPort *share_port_make(struct rest_call *call, const Rs__CinderVolume 
     else if (has_subnet(call->mirror, network->id, share->subnet_id))
         ip.subnet_id = share->subnet_id;
     bool is_named = ip.ip || ip.subnet_id;
-    Rs__NeutronPort *port = port_make(call, &(struct port_want){.network_id = network->id,
-                                                                .project = v->project_id,
-                                                                .name = arena_printf(call->arena, "share-%s", v->id),
-                                                                .device_id = v->id,
-                                                                .device_owner = "manila:share",
-                                                                .ips = is_named ? &ip : NULL,
-                                                                .ip_count = is_named});
+    Rs__NeutronPort *port =
+        port_make(call, &(struct port_want){.network_id = network->id,
+                                            .project = v->project_id,
+                                            .name = arena_printf(call->arena, "share-%s", v->id),
+                                            .device_id = v->id,
+                                            .device_owner = "manila:share",
+                                            .ips = is_named ? &ip : NULL,
+                                            .ip_count = is_named});
     if (port == NULL)
         return NULL;
     if (port->n_fixed_ips == 0) {

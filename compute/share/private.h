@@ -40,12 +40,20 @@ static inline bool share_text_is(const char *text, const char *word)
 extern const struct rest_routes share_routes, share_access_routes, share_snapshot_routes, share_type_routes,
     share_network_routes;
 
-#define SHARE_TEXT(member) {.name = (member), REST_TEXT, REST_NULL}
-#define SHARE_OTHER(member) {.name = (member), REST_ANY, REST_NULL}
+#define SHARE_TEXT(member)                                                                                   \
+    {                                                                                                        \
+        .name = (member), REST_TEXT, REST_NULL                                                               \
+    }
+#define SHARE_OTHER(member)                                                                                  \
+    {                                                                                                        \
+        .name = (member), REST_ANY, REST_NULL                                                                \
+    }
 /* Before microversion 2.7, the names of actions begin with "os-". */
-#define SHARE_ACTION(name, rule, handler, status, member, body)                                                     \
-    {name, "POST", "/shares/{id}/action", rule, handler, status, member, body, 0, 0},                               \
-    {name, "POST", "/shares/{id}/action", rule, handler, status, "os-" member, body, 0, 6}
+#define SHARE_ACTION(name, rule, handler, status, member, body)                                              \
+    {name, "POST", "/shares/{id}/action", rule, handler, status, member, body, 0, 0},                        \
+    {                                                                                                        \
+        name, "POST", "/shares/{id}/action", rule, handler, status, "os-" member, body, 0, 6                 \
+    }
 
 /* Runs a handler of the volume service with this body, which it takes, and drops that handler's answer. */
 WAITS int share_delegate(struct rest_call *call, rest_handler handler, json_t *body);
@@ -54,10 +62,12 @@ void *share_pending(struct rest_call *call, int kind);
 /* Fails with 400 if the body sets one of these members, which blanks part. */
 int share_refuse(struct rest_call *call, const char *members);
 int share_refuse_filters(struct rest_call *call, const char *names); /* Likewise, if the query has one. */
+int share_check_upgraded(struct rest_call *call); /* Fails with 503 during an upgrade from release 0.5. */
 
 /* type_api.c */
 WAITS int share_type_ensure_default(struct manila *manila);
-int share_type_check(struct rest_call *call, const char *type_id); /* Fails with 400 for a spec that cannot be met. */
+int share_type_check(struct rest_call *call,
+                     const char *type_id); /* Fails with 400 for a spec that cannot be met. */
 /* An extra spec such as snapshot_support. What a type does not turn off, it has. */
 bool share_type_has(const struct mirror *mirror, const char *type_id, const char *capability);
 
@@ -83,14 +93,17 @@ const char *share_host(const struct manila *manila, const char *id);    /* "": i
 /* serve.c: keeps each share's ShareServer as its volume says, and the volume as the host reports. */
 int share_servers_start(struct manila *manila);
 void share_servers_look(struct manila *manila, const char *id); /* At that share again; NULL: at all. */
-void share_server_drop(struct rest_call *call, const struct mirror_record *record); /* With its port and report. */
+void share_server_drop(struct rest_call *call,
+                       const struct mirror_record *record); /* With its port and report. */
 /* NULL unless the host has acted on the record as it is. */
 const Rs__ShareReport *share_report(const struct mirror *networks, const Rs__ShareServer *server);
 /* Makes a transaction depend on a record of another mirror. 'record' NULL: on its absence. */
-void share_require(struct txn *txn, struct mirror *other, const char *key, const struct mirror_record *record);
+void share_require(struct txn *txn, struct mirror *other, const char *key,
+                   const struct mirror_record *record);
 /* placer.c: gives each ShareServer a host. */
 int share_placer_start(struct manila *manila);
-const char *share_outage(const struct manila *manila, const char *id); /* Why it has no live host; NULL: it has. */
+const char *share_outage(const struct manila *manila,
+                         const char *id); /* Why it has no live host; NULL: it has. */
 /* disks.c: for struct cinder_shares. */
 WAITS int share_freeze(void *manila, const char *id, bool thaw, struct error *err);
 

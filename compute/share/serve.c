@@ -112,7 +112,8 @@ static int change_server(struct rest_call *call)
 {
     struct manila *manila = (struct manila *)call->inside->arg;
     struct mirror *volumes = volumes_of(manila);
-    const struct mirror_record *record = mirror_get(volumes, mirror_kind_of(volumes, "volume/"), call->param[0]);
+    const struct mirror_record *record =
+        mirror_get(volumes, mirror_kind_of(volumes, "volume/"), call->param[0]);
 
     if (record == NULL)
         return 0;
@@ -221,8 +222,9 @@ static bool is_volume_due(const struct pair *p)
 static void log_change(const Rs__CinderVolume *was, const Rs__CinderVolume *is)
 {
     if (is->share->fault[0] && !share_text_is(is->share->fault, was->share->fault))
-        log_event(LOG_EVENT(LOG_WARN, "share.failed", .kind = "share", .id = is->id, .name = is->name, .verb = "serve",
-                            .project = is->project_id, .failed = true, .why = is->share->fault));
+        log_event(LOG_EVENT(LOG_WARN, "share.failed", .kind = "share", .id = is->id, .name = is->name,
+                            .verb = "serve", .project = is->project_id, .failed = true,
+                            .why = is->share->fault));
 }
 
 /* 'fault' is why no ShareServer can be made; NULL: nothing has failed. */
@@ -233,7 +235,8 @@ WAITS static int change_volume(const struct pair *p, const char *fault)
     char key[MIRROR_KEY_MAX];
     struct txn txn;
 
-    if (was == NULL || volume == NULL || (fault && !(volume->share->fault = arena_str(p->arena, slice_str(fault)))))
+    if (was == NULL || volume == NULL ||
+        (fault && !(volume->share->fault = arena_str(p->arena, slice_str(fault)))))
         return -ENOMEM;
     if (is_same(p->arena, &volume->base, &was->base))
         return 0;
@@ -321,7 +324,8 @@ void share_require(struct txn *txn, struct mirror *other, const char *key, const
     struct mirror *own = txn->mirror;
 
     txn->mirror = txn->also = other; /* A condition's key gets the prefix of 'mirror'. */
-    txn_require(txn, record ? CONTROL_IF_MOD_REVISION : CONTROL_IF_MISSING, record ? record->mod_revision : 0, "%s", key);
+    txn_require(txn, record ? CONTROL_IF_MOD_REVISION : CONTROL_IF_MISSING, record ? record->mod_revision : 0,
+                "%s", key);
     txn->mirror = own;
 }
 

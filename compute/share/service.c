@@ -39,7 +39,8 @@ void *share_pending(struct rest_call *call, int kind)
 static bool is_set(const json_t *value)
 {
     if (json_is_string(value))
-        return json_string_length(value) > 0 && !rest_is_word("false False", slice_str(json_string_value(value)));
+        return json_string_length(value) > 0 &&
+               !rest_is_word("false False", slice_str(json_string_value(value)));
     if (json_is_object(value))
         return json_object_size(value) > 0;
     return value && !json_is_null(value) && !json_is_false(value);
@@ -55,18 +56,32 @@ int share_refuse(struct rest_call *call, const char *members)
     return 0;
 }
 
+/* A proxy of release 0.5 would take a share for a volume, and a share type for a volume type. */
+int share_check_upgraded(struct rest_call *call)
+{
+    const struct cinder_options *options = &cinder_of(call)->options;
+
+    if (options->all_upgraded && !options->all_upgraded(options->ctx))
+        return rest_fail(call, 503, "Shares and their types can be made once every node runs release 0.6.");
+    return 0;
+}
+
 int share_refuse_filters(struct rest_call *call, const char *names)
 {
     for (const struct http_query *q = call->rq->query; q < call->rq->query + call->rq->query_count; q++)
         if (q->value.size && rest_is_word(names, q->name))
-            return rest_fail(call, 400, "The filter %.*s is not supported.", (int)q->name.size, (const char *)q->name.data);
+            return rest_fail(call, 400, "The filter %.*s is not supported.", (int)q->name.size,
+                             (const char *)q->name.data);
     return 0;
 }
 
 /* --- Quotas. --- */
 
-static const struct rest_quota quotas[] = {
-    {"shares", 50}, {"snapshots", 50}, {"gigabytes", 1000}, {"snapshot_gigabytes", 1000}, {"share_networks", 10}};
+static const struct rest_quota quotas[] = {{"shares", 50},
+                                           {"snapshots", 50},
+                                           {"gigabytes", 1000},
+                                           {"snapshot_gigabytes", 1000},
+                                           {"share_networks", 10}};
 
 static void count_share(const ProtobufCMessage *record, struct mirror_adder *adder)
 {
@@ -126,7 +141,8 @@ static int delete_quota(struct rest_call *call)
 
 static int get_limits(struct rest_call *call)
 {
-    static const char *const names[] = {"Shares", "ShareSnapshots", "ShareGigabytes", "SnapshotGigabytes", "ShareNetworks"};
+    static const char *const names[] = {"Shares", "ShareSnapshots", "ShareGigabytes", "SnapshotGigabytes",
+                                        "ShareNetworks"};
     json_t *absolute = json_object();
 
     _Static_assert(REST_COUNT(names) == REST_COUNT(quotas), "each quota has a name");
@@ -160,7 +176,8 @@ static int list_messages(struct rest_call *call)
 {
     struct slice wanted = http_query(call->rq, "resource_id");
 
-    if (share_refuse_filters(call, "created_since created_before"))
+    if (share_refuse_filters(call, "created_since created_before message_level resource_type request_id "
+                                   "action_id detail_id limit offset"))
         return call->status;
     json_t *messages = json_array();
     for (const struct mirror_record *r = NULL; (r = mirror_owned(call->mirror, VOLUME, call->project, r));) {
@@ -169,10 +186,11 @@ static int list_messages(struct rest_call *call)
         if (!v->share || !v->share->fault[0] || (wanted.size && !slice_equal(wanted, slice_str(v->id))))
             continue;
         json_array_append_new(
-            messages, json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:o, s:n}", "id", v->id, "project_id",
-                                v->project_id, "resource_type", "SHARE", "resource_id", v->id, "action_id", "001",
-                                "detail_id", "001", "message_level", "ERROR", "user_message", v->share->fault,
-                                "request_id", v->request_id, "created_at", rest_time(v->updated_at), "expires_at"));
+            messages,
+            json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:o, s:n}", "id", v->id, "project_id",
+                      v->project_id, "resource_type", "SHARE", "resource_id", v->id, "action_id", "001",
+                      "detail_id", "001", "message_level", "ERROR", "user_message", v->share->fault,
+                      "request_id", v->request_id, "created_at", rest_time(v->updated_at), "expires_at"));
     }
     return rest_answer_one(call, "messages", messages);
 }
@@ -182,7 +200,9 @@ static int list_none(struct rest_call *call)
 {
     const char *name = call->route->name;
 
-    return rest_answer_one(call, rest_str(call, arena_printf(call->arena, "%.*ss", (int)strcspn(name, ":"), name)), json_array());
+    return rest_answer_one(call,
+                           rest_str(call, arena_printf(call->arena, "%.*ss", (int)strcspn(name, ":"), name)),
+                           json_array());
 }
 
 static int not_offered(struct rest_call *call)
@@ -197,17 +217,25 @@ static int discover(struct rest_call *call, bool top)
 }
 
 static const struct rest_object any_object = {.open = true};
-#define NOT_OFFERED(name, path) {name ":create", "POST", path, POLICY_MEMBER, not_offered, .status = 200}
-#define NONE(name, path)                                                       \
-    {name ":index", "GET", path, POLICY_READER, list_none, .status = 200},     \
-    {name ":index", "GET", path "/detail", POLICY_READER, list_none, .status = 200}
+#define NOT_OFFERED(name, path)                                                                              \
+    {                                                                                                        \
+        name ":create", "POST", path, POLICY_MEMBER, not_offered, .status = 200                              \
+    }
+#define NONE(name, path)                                                                                     \
+    {name ":index", "GET", path, POLICY_READER, list_none, .status = 200},                                   \
+    {                                                                                                        \
+        name ":index", "GET", path "/detail", POLICY_READER, list_none, .status = 200                        \
+    }
 static const struct rest_route routes[] = {
     {"quota_set:show", "GET", "/quota-sets/{project}", POLICY_READER, get_quota, .status = 200},
     {"quota_set:show", "GET", "/quota-sets/{project}/detail", POLICY_READER, get_quota, .status = 200},
-    {"quota_set:show", "GET", "/quota-sets/{project}/defaults", POLICY_READER, rest_quota_defaults, .status = 200},
-    {"quota_set:update", "PUT", "/quota-sets/{project}", POLICY_ADMIN, put_quota, 200, "quota_set", &any_object, 0, 0},
+    {"quota_set:show", "GET", "/quota-sets/{project}/defaults", POLICY_READER, rest_quota_defaults,
+     .status = 200},
+    {"quota_set:update", "PUT", "/quota-sets/{project}", POLICY_ADMIN, put_quota, 200, "quota_set",
+     &any_object, 0, 0},
     {"quota_set:delete", "DELETE", "/quota-sets/{project}", POLICY_ADMIN, delete_quota, .status = 202},
-    {"quota_class_set:show", "GET", "/quota-class-sets/{class}", POLICY_READER, rest_quota_class_get, .status = 200},
+    {"quota_class_set:show", "GET", "/quota-class-sets/{class}", POLICY_READER, rest_quota_class_get,
+     .status = 200},
     {"quota_class_set:update", "PUT", "/quota-class-sets/{class}", POLICY_ADMIN, rest_quota_class_put, 200,
      "quota_class_set", &any_object, 0, 0},
     {"share:get_limits", "GET", "/limits", POLICY_READER, get_limits, .status = 200},
@@ -222,8 +250,9 @@ static const struct rest_route routes[] = {
     NOT_OFFERED("share_manage", "/shares/manage"),
     NOT_OFFERED("share_manage", "/snapshots/manage"),
 };
-static const struct rest_routes *const more_routes[] = {&share_routes,      &share_access_routes,  &share_snapshot_routes,
-                                                        &share_type_routes, &share_network_routes, NULL};
+static const struct rest_routes *const more_routes[] = {&share_routes,          &share_access_routes,
+                                                        &share_snapshot_routes, &share_type_routes,
+                                                        &share_network_routes,  NULL};
 
 static bool is_not_of_share(const struct mirror_record *record)
 {
@@ -273,7 +302,8 @@ int manila_start(struct nova *nova, struct manila **ret_manila, struct error *er
     manila->nova = nova;
     manila->cinder = nova->options.cinder;
     manila->neutron = nova->options.neutron;
-    manila->hooks = (struct cinder_shares){.rest = &manila->rest, .freeze = share_freeze, .ensure_type = ensure_type, .ctx = manila};
+    manila->hooks = (struct cinder_shares){
+        .rest = &manila->rest, .freeze = share_freeze, .ensure_type = ensure_type, .ctx = manila};
     rest_borrow(&manila->rest, &manila_api, cinder_rest(manila->cinder));
     cinder_set_shares(manila->cinder, &manila->hooks);
     *ret_manila = manila;

@@ -16,12 +16,13 @@ static const Rs__CinderVolume *find_share(struct rest_call *call)
     return record ? VOLUME_OF(record) : NULL;
 }
 
-static int check_status(struct rest_call *call, const Rs__CinderVolume *share, int status, const char *allowed)
+static int check_status(struct rest_call *call, const Rs__CinderVolume *share, int status,
+                        const char *allowed)
 {
     if (rest_is_word(allowed, slice_str(share_status(share))))
         return 0;
-    return rest_fail(call, status, "Invalid share: the status of share %s is %s, and must be one of: %s.", share->id,
-                     share_status(share), allowed);
+    return rest_fail(call, status, "Invalid share: the status of share %s is %s, and must be one of: %s.",
+                     share->id, share_status(share), allowed);
 }
 
 static int check_size(struct rest_call *call, int64_t size)
@@ -33,13 +34,16 @@ static int check_size(struct rest_call *call, int64_t size)
 
 static int check_snapshot(struct rest_call *call, const Rs__ShareSettings **ret_parent)
 {
-    const struct mirror_record *record = rest_find(call, SNAPSHOT, rest_text(call, "snapshot_id"), "Snapshot");
-    const struct mirror_record *parent = record ? mirror_get(call->mirror, VOLUME, SNAPSHOT_OF(record)->volume_id) : NULL;
+    const struct mirror_record *record =
+        rest_find(call, SNAPSHOT, rest_text(call, "snapshot_id"), "Snapshot");
+    const struct mirror_record *parent =
+        record ? mirror_get(call->mirror, VOLUME, SNAPSHOT_OF(record)->volume_id) : NULL;
 
     if (parent == NULL)
         return record ? rest_fail(call, 400, "The snapshot's share is being deleted.") : call->status;
     if (!share_type_has(call->mirror, SNAPSHOT_OF(record)->type_id, "create_share_from_snapshot_support"))
-        return rest_fail(call, 400, "The type of the snapshot's share has create_share_from_snapshot_support off.");
+        return rest_fail(call, 400,
+                         "The type of the snapshot's share has create_share_from_snapshot_support off.");
     if (share_text_is(VOLUME_OF(parent)->project_id, call->project))
         *ret_parent = VOLUME_OF(parent)->share;
     return 0;
@@ -51,9 +55,12 @@ static int choose_only_network(struct rest_call *call, Rs__ShareSettings *share)
     uint32_t count = neutron_networks_of(manila_of(call)->neutron, call, call->project, ids, REST_COUNT(ids));
 
     if (count == 0)
-        return rest_fail(call, 400, "The project has no network for the share. Create a network with a subnet first.");
+        return rest_fail(call, 400,
+                         "The project has no network for the share. Create a network with a subnet first.");
     if (count > 1)
-        return rest_fail(call, 400, "The project has several networks. Give share_network_id: a share network, or a network.");
+        return rest_fail(
+            call, 400,
+            "The project has several networks. Give share_network_id: a share network, or a network.");
     share->network_id = (char *)ids[0];
     return 0;
 }
@@ -74,7 +81,7 @@ static int choose_network(struct rest_call *call, const Rs__ShareSettings *paren
     } else if (wanted[0]) {
         if (share_network_check(call, wanted, ""))
             return rest_fail(call, 404, "Share network %s could not be found.", wanted);
-        share->network_id = wanted;
+        share->share_network_id = share->network_id = wanted; /* Kubernetes' driver compares the first. */
     } else if (parent) {
         share->share_network_id = rest_str(call, parent->share_network_id);
         share->network_id = rest_str(call, parent->network_id);
@@ -96,13 +103,13 @@ static json_t *volume_body(struct rest_call *call)
 
 WAITS static int create(struct rest_call *call)
 {
-    const struct cinder_options *options = &cinder_of(call)->options;
     const Rs__ShareSettings *parent = NULL;
 
-    if (options->all_upgraded && !options->all_upgraded(options->ctx))
-        return rest_fail(call, 503, "Shares can be made once every node runs release 0.6.");
+    if (share_check_upgraded(call))
+        return call->status;
     if (rest_has(call, "share_proto") && strcasecmp(rest_text(call, "share_proto"), "NFS") != 0)
-        return rest_fail(call, 400, "share_proto %s is not supported. Shares use NFS.", rest_text(call, "share_proto"));
+        return rest_fail(call, 400, "share_proto %s is not supported. Shares use NFS.",
+                         rest_text(call, "share_proto"));
     if (share_refuse(call, "is_public share_group_id consistency_group_id scheduler_hints") ||
         check_size(call, rest_number(call, "size", 0)))
         return call->status;
@@ -135,7 +142,7 @@ WAITS static int update(struct rest_call *call)
     return rc ? rc : answer_share(call, share_pending(call, VOLUME));
 }
 
-WAITS static int delete(struct rest_call *call, bool force)
+WAITS static int delete (struct rest_call *call, bool force)
 {
     const Rs__CinderVolume *share = find_share(call);
 
@@ -154,12 +161,12 @@ WAITS static int delete(struct rest_call *call, bool force)
 
 WAITS static int delete_plainly(struct rest_call *call)
 {
-    return delete(call, false);
+    return delete (call, false);
 }
 
 WAITS static int delete_by_force(struct rest_call *call)
 {
-    return delete(call, true);
+    return delete (call, true);
 }
 
 WAITS static int extend(struct rest_call *call)
@@ -172,6 +179,15 @@ WAITS static int extend(struct rest_call *call)
     return cinder_volume_extend(call);
 }
 
+static bool is_revertible_to(struct rest_call *call, const Rs__CinderVolume *share,
+                             const Rs__CinderSnapshot *snapshot)
+{
+    for (const struct mirror_record *r = NULL; (r = cinder_snapshot_of(call->mirror, share->id, r));)
+        if (SNAPSHOT_OF(r)->created_at > snapshot->created_at)
+            return false;
+    return snapshot->size == share->size;
+}
+
 WAITS static int revert(struct rest_call *call)
 {
     const Rs__CinderVolume *share = find_share(call);
@@ -182,10 +198,16 @@ WAITS static int revert(struct rest_call *call)
     if (!share_type_has(call->mirror, share->type_id, "revert_to_snapshot_support"))
         return rest_fail(call, 400, "The share's type has revert_to_snapshot_support off.");
     if (snapshot == NULL || !share_text_is(SNAPSHOT_OF(snapshot)->volume_id, share->id))
-        return rest_fail(call, 400, "Share %s has no snapshot %s.", share->id, rest_text(call, "snapshot_id"));
+        return rest_fail(call, 400, "Share %s has no snapshot %s.", share->id,
+                         rest_text(call, "snapshot_id"));
     /* A share that cannot be mounted may go back too. */
-    if (check_status(call, share, 409, share_text_is(share->status, "available") ? "available error" : "available"))
+    if (check_status(call, share, 409,
+                     share_text_is(share->status, "available") ? "available error" : "available"))
         return call->status;
+    if (!is_revertible_to(call, share, SNAPSHOT_OF(snapshot)))
+        return rest_fail(call, 409,
+                         "A share reverts only to its latest snapshot, and only if it has not grown since. "
+                         "Make a new share from this snapshot.");
     int rc = cinder_volume_revert(call);
     Rs__CinderVolume *reverted = rc ? NULL : share_pending(call, VOLUME);
     if (reverted == NULL)
@@ -196,16 +218,39 @@ WAITS static int revert(struct rest_call *call)
     return 0;
 }
 
+/* Ends the error that a failed growth or revert has left. Every other status is what the host reports. */
+WAITS static int reset_status(struct rest_call *call)
+{
+    const Rs__CinderVolume *share = find_share(call);
+
+    if (share == NULL)
+        return call->status;
+    if (!share_text_is(rest_text(call, "status"), "available") || share->share->served_size == 0 ||
+        !rest_is_word("error error_extending", slice_str(share->status)))
+        return rest_fail(
+            call, 400, "reset_status is supported only to available, after a growth or a revert has failed.");
+    int rc = share_delegate(call, cinder_volume_reset, json_pack("{s:s}", "status", "available"));
+    Rs__CinderVolume *reset = rc ? NULL : share_pending(call, VOLUME);
+    if (reset == NULL)
+        return rc ? rc : call->status;
+    reset->revert_to = "";
+    reset->share->phase = "";
+    txn_set(call->txn, VOLUME, reset->id, &reset->base);
+    return 0;
+}
+
 static int refuse_action(struct rest_call *call)
 {
-    return find_share(call) ? rest_fail(call, 400, "%s is not supported.", call->route->member) : call->status;
+    return find_share(call) ? rest_fail(call, 400, "%s is not supported.", call->route->member)
+                            : call->status;
 }
 
 static int refuse_soft_delete(struct rest_call *call)
 {
     if (find_share(call) == NULL)
         return call->status;
-    return rest_fail(call, 400, "%s is not supported. A deleted share goes to the cloud's recycle bin.", call->route->member);
+    return rest_fail(call, 400, "%s is not supported. A deleted share goes to the cloud's recycle bin.",
+                     call->route->member);
 }
 
 /* --- Export locations. --- */
@@ -227,7 +272,8 @@ static int show_location(struct rest_call *call)
             found = json_incref(json_array_get(locations, i));
     json_decref(locations);
     if (found == NULL)
-        return share ? rest_fail(call, 404, "Export location %.64s could not be found.", call->param[1]) : call->status;
+        return share ? rest_fail(call, 404, "Export location %.64s could not be found.", call->param[1])
+                     : call->status;
     json_object_set_new(found, "created_at", rest_time(share->created_at));
     json_object_set_new(found, "updated_at", rest_time(share->created_at));
     return rest_answer_one(call, "export_location", found);
@@ -235,7 +281,9 @@ static int show_location(struct rest_call *call)
 
 /* --- Routes. --- */
 
-#define NAMES SHARE_TEXT("name"), SHARE_TEXT("description"), SHARE_TEXT("display_name"), SHARE_TEXT("display_description"), SHARE_OTHER("is_public")
+#define NAMES                                                                                                \
+    SHARE_TEXT("name"), SHARE_TEXT("description"), SHARE_TEXT("display_name"),                               \
+        SHARE_TEXT("display_description"), SHARE_OTHER("is_public")
 static const struct rest_field create_fields[] = {
     NAMES,
     SHARE_TEXT("share_proto"),
@@ -251,11 +299,16 @@ static const struct rest_field create_fields[] = {
     SHARE_OTHER("scheduler_hints"),
 };
 static const struct rest_field update_fields[] = {NAMES};
-static const struct rest_field extend_fields[] = {{.name = "new_size", REST_NUMBER, REST_REQUIRED, 1, INT32_MAX}, SHARE_OTHER("force")};
+static const struct rest_field extend_fields[] = {
+    {.name = "new_size", REST_NUMBER, REST_REQUIRED, 1, INT32_MAX}, SHARE_OTHER("force")};
 static const struct rest_field revert_fields[] = {{.name = "snapshot_id", REST_TEXT, REST_REQUIRED}};
-static const struct rest_object create_body = {REST_TABLE(create_fields)}, update_body = {REST_TABLE(update_fields)},
-                                extend_body = {REST_TABLE(extend_fields)}, revert_body = {REST_TABLE(revert_fields)},
-                                pairs_body = {.pairs = true}, any_body = {.any = true};
+static const struct rest_field reset_fields[] = {{.name = "status", REST_TEXT, REST_REQUIRED}};
+static const struct rest_object reset_body = {REST_TABLE(reset_fields)};
+static const struct rest_object create_body = {REST_TABLE(create_fields)},
+                                update_body = {REST_TABLE(update_fields)},
+                                extend_body = {REST_TABLE(extend_fields)},
+                                revert_body = {REST_TABLE(revert_fields)}, pairs_body = {.pairs = true},
+                                any_body = {.any = true};
 
 static const struct rest_route routes[] = {
     {"share:get_all", "GET", "/shares", POLICY_READER, share_list, .status = 200},
@@ -268,19 +321,26 @@ static const struct rest_route routes[] = {
     SHARE_ACTION("share:extend", POLICY_MEMBER, extend, 202, "extend", &extend_body),
     SHARE_ACTION("share:shrink", POLICY_MEMBER, refuse_action, 202, "shrink", &any_body),
     SHARE_ACTION("share:unmanage", POLICY_ADMIN, refuse_action, 202, "unmanage", &any_body),
-    SHARE_ACTION("share:reset_status", POLICY_ADMIN, refuse_action, 202, "reset_status", &any_body),
-    {"share:soft_delete", "POST", "/shares/{id}/action", POLICY_MEMBER, refuse_soft_delete, 202, "soft_delete", &any_body, 69, 0},
-    {"share:restore", "POST", "/shares/{id}/action", POLICY_MEMBER, refuse_soft_delete, 202, "restore", &any_body, 69, 0},
-    {"share:revert_to_snapshot", "POST", "/shares/{id}/action", POLICY_MEMBER, revert, 202, "revert", &revert_body, 27, 0},
-    {"share_export_location:index", "GET", "/shares/{id}/export_locations", POLICY_READER, list_locations, .since = 9},
-    {"share_export_location:show", "GET", "/shares/{id}/export_locations/{location}", POLICY_READER, show_location, .since = 9},
-    {"share:get_share_metadata", "GET", "/shares/{id}/metadata", POLICY_READER, cinder_metadata_get, .status = 200},
-    {"share:get_share_metadata", "GET", "/shares/{id}/metadata/{key}", POLICY_READER, cinder_metadata_item_get, .status = 200},
-    {"share:update_share_metadata", "POST", "/shares/{id}/metadata", POLICY_MEMBER, cinder_metadata_add, 200, "metadata",
-     &pairs_body, 0, 0},
-    {"share:update_share_metadata", "PUT", "/shares/{id}/metadata", POLICY_MEMBER, cinder_metadata_replace, 200, "metadata",
-     &pairs_body, 0, 0},
-    {"share:delete_share_metadata", "DELETE", "/shares/{id}/metadata/{key}", POLICY_MEMBER, cinder_metadata_item_delete,
+    SHARE_ACTION("share:reset_status", POLICY_ADMIN, reset_status, 202, "reset_status", &reset_body),
+    {"share:soft_delete", "POST", "/shares/{id}/action", POLICY_MEMBER, refuse_soft_delete, 202,
+     "soft_delete", &any_body, 69, 0},
+    {"share:restore", "POST", "/shares/{id}/action", POLICY_MEMBER, refuse_soft_delete, 202, "restore",
+     &any_body, 69, 0},
+    {"share:revert_to_snapshot", "POST", "/shares/{id}/action", POLICY_MEMBER, revert, 202, "revert",
+     &revert_body, 27, 0},
+    {"share_export_location:index", "GET", "/shares/{id}/export_locations", POLICY_READER, list_locations,
+     .since = 9},
+    {"share_export_location:show", "GET", "/shares/{id}/export_locations/{location}", POLICY_READER,
+     show_location, .since = 9},
+    {"share:get_share_metadata", "GET", "/shares/{id}/metadata", POLICY_READER, cinder_metadata_get,
      .status = 200},
+    {"share:get_share_metadata", "GET", "/shares/{id}/metadata/{key}", POLICY_READER,
+     cinder_metadata_item_get, .status = 200},
+    {"share:update_share_metadata", "POST", "/shares/{id}/metadata", POLICY_MEMBER, cinder_metadata_add, 200,
+     "metadata", &pairs_body, 0, 0},
+    {"share:update_share_metadata", "PUT", "/shares/{id}/metadata", POLICY_MEMBER, cinder_metadata_replace,
+     200, "metadata", &pairs_body, 0, 0},
+    {"share:delete_share_metadata", "DELETE", "/shares/{id}/metadata/{key}", POLICY_MEMBER,
+     cinder_metadata_item_delete, .status = 200},
 };
 const struct rest_routes share_routes = {routes, REST_COUNT(routes)};

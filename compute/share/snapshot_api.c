@@ -68,12 +68,13 @@ WAITS static int create(struct rest_call *call)
     /* A share that cannot be mounted may have one, which keeps its state from before a repair. */
     if (!share_text_is(share->status, "available") || share->share->blank ||
         !rest_is_word("available error", slice_str(share_status(share))))
-        return rest_fail(call, 400, "Invalid share: the status of share %s is %s, and must be available.", share->id,
-                         share_status(share));
+        return rest_fail(call, 400, "Invalid share: the status of share %s is %s, and must be available.",
+                         share->id, share_status(share));
     const char *name = rest_text(call, rest_has(call, "name") ? "name" : "display_name");
     const char *text = rest_text(call, rest_has(call, "description") ? "description" : "display_description");
-    int rc = share_delegate(call, cinder_snapshot_create,
-                            json_pack("{s:s, s:s, s:s}", "volume_id", share->id, "name", name, "description", text));
+    int rc = share_delegate(
+        call, cinder_snapshot_create,
+        json_pack("{s:s, s:s, s:s}", "volume_id", share->id, "name", name, "description", text));
     return rc ? rc : answer_snapshot(call, share_pending(call, SNAPSHOT));
 }
 
@@ -84,21 +85,26 @@ WAITS static int update(struct rest_call *call)
     return rc ? rc : answer_snapshot(call, share_pending(call, SNAPSHOT));
 }
 
-#define NAMES SHARE_TEXT("name"), SHARE_TEXT("description"), SHARE_TEXT("display_name"), SHARE_TEXT("display_description")
+#define NAMES                                                                                                \
+    SHARE_TEXT("name"), SHARE_TEXT("description"), SHARE_TEXT("display_name"),                               \
+        SHARE_TEXT("display_description")
 static const struct rest_field create_fields[] = {
     NAMES, {.name = "share_id", REST_TEXT, REST_REQUIRED}, {.name = "force", REST_BOOL, REST_NULL}};
 static const struct rest_field update_fields[] = {NAMES};
-static const struct rest_object create_body = {REST_TABLE(create_fields)}, update_body = {REST_TABLE(update_fields)},
-                                any_body = {.any = true};
+static const struct rest_object create_body = {REST_TABLE(create_fields)},
+                                update_body = {REST_TABLE(update_fields)}, any_body = {.any = true};
 
 static const struct rest_route routes[] = {
     {"share_snapshot:get_all_snapshots", "GET", "/snapshots", POLICY_READER, list, .status = 200},
     {"share_snapshot:get_all_snapshots", "GET", "/snapshots/detail", POLICY_READER, list, .status = 200},
-    {"share:create_snapshot", "POST", "/snapshots", POLICY_MEMBER, create, 202, "snapshot", &create_body, 0, 0},
+    {"share:create_snapshot", "POST", "/snapshots", POLICY_MEMBER, create, 202, "snapshot", &create_body, 0,
+     0},
     {"share_snapshot:get_snapshot", "GET", "/snapshots/{id}", POLICY_READER, show, .status = 200},
-    {"share:snapshot_update", "PUT", "/snapshots/{id}", POLICY_MEMBER, update, 200, "snapshot", &update_body, 0, 0},
-    {"share:delete_snapshot", "DELETE", "/snapshots/{id}", POLICY_MEMBER, cinder_snapshot_delete, .status = 202},
-    {"share_snapshot:force_delete", "POST", "/snapshots/{id}/action", POLICY_ADMIN, cinder_snapshot_force_delete, 202,
-     "force_delete", &any_body, 0, 0},
+    {"share:snapshot_update", "PUT", "/snapshots/{id}", POLICY_MEMBER, update, 200, "snapshot", &update_body,
+     0, 0},
+    {"share:delete_snapshot", "DELETE", "/snapshots/{id}", POLICY_MEMBER, cinder_snapshot_delete,
+     .status = 202},
+    {"share_snapshot:force_delete", "POST", "/snapshots/{id}/action", POLICY_ADMIN,
+     cinder_snapshot_force_delete, 202, "force_delete", &any_body, 0, 0},
 };
 const struct rest_routes share_snapshot_routes = {routes, REST_COUNT(routes)};

@@ -35,10 +35,12 @@ static bool is_met(const char *name, const char *value)
     if (strncmp(name, "capabilities:", strlen("capabilities:")) == 0)
         name += strlen("capabilities:");
     else if (strncmp(name, "ringstack:", strlen("ringstack:")) == 0)
-        return rest_is_word("ringstack:storage_policy ringstack:compression " SHARE_SPEC_ENCRYPTED, slice_str(name));
+        return rest_is_word("ringstack:storage_policy ringstack:compression " SHARE_SPEC_ENCRYPTED,
+                            slice_str(name));
     else if (strchr(name, ':')) /* It is for another driver, unless it limits sizes. */
         return strncmp(name, "provisioning:", strlen("provisioning:")) != 0;
-    if (rest_is_word(SPEC_SERVERS " " CAPABILITIES " ipv4_support ipv6_support thin_provisioning", slice_str(name)))
+    if (rest_is_word(SPEC_SERVERS " " CAPABILITIES " ipv4_support ipv6_support thin_provisioning",
+                     slice_str(name)))
         return true;
     if (share_text_is(name, "storage_protocol"))
         return strcasecmp(value, "NFS") == 0;
@@ -65,11 +67,13 @@ static int check_specs(struct rest_call *call, const Rs__CinderType *type)
     for (size_t i = 0; i < type->n_extra_specs; i++) {
         const Rs__RestPair *spec = type->extra_specs[i];
 
-        if (rest_is_word(SPEC_SERVERS " " CAPABILITIES " mount_snapshot_support " SHARE_SPEC_ENCRYPTED, slice_str(spec->name)) &&
+        if (rest_is_word(SPEC_SERVERS " " CAPABILITIES " mount_snapshot_support " SHARE_SPEC_ENCRYPTED,
+                         slice_str(spec->name)) &&
             !parse_spec(spec->value, &yes))
             return rest_fail(call, 400, "The extra spec %s is True or False.", spec->name);
     }
-    if (cinder_type_encrypts(type) && parse_spec(rest_pair(type->extra_specs, type->n_extra_specs, "ringstack:compression"), &yes) && yes)
+    if (cinder_type_encrypts(type) &&
+        parse_spec(rest_pair(type->extra_specs, type->n_extra_specs, "ringstack:compression"), &yes) && yes)
         return rest_fail(call, 400, CINDER_NO_COMPRESSION);
     return 0;
 }
@@ -79,9 +83,10 @@ WAITS static int make_default(struct rest_call *call)
     if (cinder_type_named(call->mirror, SHARE_DEFAULT_TYPE, true))
         return 0;
     return share_delegate(call, cinder_type_create,
-                          json_pack("{s:s, s:s, s:{s:s, s:s, s:s, s:s}}", "name", SHARE_DEFAULT_TYPE, "description",
-                                    "NFS on the default storage policy", "extra_specs", SPEC_SERVERS, "True",
-                                    "snapshot_support", "True", "create_share_from_snapshot_support", "True",
+                          json_pack("{s:s, s:s, s:{s:s, s:s, s:s, s:s}}", "name", SHARE_DEFAULT_TYPE,
+                                    "description", "NFS on the default storage policy", "extra_specs",
+                                    SPEC_SERVERS, "True", "snapshot_support", "True",
+                                    "create_share_from_snapshot_support", "True",
                                     "revert_to_snapshot_support", "True"));
 }
 
@@ -116,10 +121,13 @@ static json_t *type_json(struct rest_call *call, const Rs__CinderType *type)
         if (!rest_is_word(SPEC_SERVERS " " CAPABILITIES " mount_snapshot_support " SHARE_SPEC_ENCRYPTED,
                           slice_str(type->extra_specs[i]->name)))
             json_object_del(specs, type->extra_specs[i]->name);
-    json_object_set_new(object, "required_extra_specs", json_pack("{s:O?}", SPEC_SERVERS, json_object_get(specs, SPEC_SERVERS)));
-    json_object_set_new(object, call->version >= 7 ? SPEC_PUBLIC : "os-share-type-access:is_public", json_boolean(type->is_public));
+    json_object_set_new(object, "required_extra_specs",
+                        json_pack("{s:O?}", SPEC_SERVERS, json_object_get(specs, SPEC_SERVERS)));
+    json_object_set_new(object, call->version >= 7 ? SPEC_PUBLIC : "os-share-type-access:is_public",
+                        json_boolean(type->is_public));
     if (call->version >= 46)
-        json_object_set_new(object, "is_default", json_boolean(share_text_is(type->name, SHARE_DEFAULT_TYPE)));
+        json_object_set_new(object, "is_default",
+                            json_boolean(share_text_is(type->name, SHARE_DEFAULT_TYPE)));
     return object;
 }
 
@@ -128,7 +136,8 @@ static int answer_type(struct rest_call *call, const Rs__CinderType *type)
 {
     json_t *object = type ? type_json(call, type) : NULL;
 
-    return type ? rest_answer(call, json_pack("{s:O, s:o}", "share_type", object, "volume_type", object)) : call->status;
+    return type ? rest_answer(call, json_pack("{s:O, s:o}", "share_type", object, "volume_type", object))
+                : call->status;
 }
 
 static bool is_listed(struct rest_call *call, const ProtobufCMessage *record)
@@ -140,7 +149,8 @@ static bool is_listed(struct rest_call *call, const ProtobufCMessage *record)
     if (!call->admin || slice_equal(text, SLICE("all")))
         return cinder_type_usable(call, type);
     rest_bool_parse(text, &wanted);
-    return type->is_public == wanted || (wanted && texts_have(type->projects, type->n_projects, call->project));
+    return type->is_public == wanted ||
+           (wanted && texts_have(type->projects, type->n_projects, call->project));
 }
 
 static json_t *show_listed(struct rest_call *call, const ProtobufCMessage *record)
@@ -181,7 +191,8 @@ static json_t *spec_texts(const json_t *specs)
         json_t *value = json_object_iter_value(at);
 
         json_object_set_new(texts, json_object_iter_key(at),
-                            json_is_boolean(value) ? json_string(json_is_true(value) ? "True" : "False") : json_incref(value));
+                            json_is_boolean(value) ? json_string(json_is_true(value) ? "True" : "False")
+                                                   : json_incref(value));
     }
     return texts;
 }
@@ -189,7 +200,8 @@ static json_t *spec_texts(const json_t *specs)
 static const struct rest_object specs_object = {.pairs = true, .numbers = true};
 
 /* Runs the handler, and gives the type as that leaves it. Takes the body, and checks 'specs' in it first. */
-WAITS static const Rs__CinderType *change_type(struct rest_call *call, rest_handler handler, json_t *body, const json_t *specs)
+WAITS static const Rs__CinderType *change_type(struct rest_call *call, rest_handler handler, json_t *body,
+                                               const json_t *specs)
 {
     if (specs && rest_check(call, &specs_object, specs, "extra_specs")) {
         json_decref(body);
@@ -203,10 +215,13 @@ WAITS static const Rs__CinderType *change_type(struct rest_call *call, rest_hand
 
 WAITS static int create(struct rest_call *call)
 {
+    if (share_check_upgraded(call))
+        return call->status;
     json_t *specs = spec_texts(json_object_get(call->body, "extra_specs"));
     bool is_public = rest_bool(call, SPEC_PUBLIC, rest_bool(call, "os-share-type-access:is_public", true));
     json_t *body = json_pack("{s:s, s:s, s:b, s:o}", "name", rest_text(call, "name"), "description",
-                             rest_text(call, "description"), "os-volume-type-access:is_public", is_public, "extra_specs", specs);
+                             rest_text(call, "description"), "os-volume-type-access:is_public", is_public,
+                             "extra_specs", specs);
 
     return answer_type(call, change_type(call, cinder_type_create, body, body ? specs : NULL));
 }
@@ -252,7 +267,8 @@ static int list_access(struct rest_call *call)
         return rest_fail(call, 404, "Access list not available for public share types.");
     json_t *grants = json_array();
     for (size_t i = 0; i < type->n_projects; i++)
-        json_array_append_new(grants, json_pack("{s:s, s:s}", "share_type_id", type->id, "project_id", type->projects[i]));
+        json_array_append_new(
+            grants, json_pack("{s:s, s:s}", "share_type_id", type->id, "project_id", type->projects[i]));
     return rest_answer_one(call, "share_type_access", grants);
 }
 
@@ -265,8 +281,10 @@ static const struct rest_field create_fields[] = {
 };
 static const struct rest_field update_fields[] = {
     SHARE_TEXT("name"), SHARE_TEXT("description"), {.name = SPEC_PUBLIC, REST_BOOL, REST_NULL}};
-static const struct rest_field access_fields[] = {{.name = "project", REST_TEXT, REST_REQUIRED, 1, REST_TEXT_MAX}};
-static const struct rest_object create_body = {REST_TABLE(create_fields)}, update_body = {REST_TABLE(update_fields)},
+static const struct rest_field access_fields[] = {
+    {.name = "project", REST_TEXT, REST_REQUIRED, 1, REST_TEXT_MAX}};
+static const struct rest_object create_body = {REST_TABLE(create_fields)},
+                                update_body = {REST_TABLE(update_fields)},
                                 access_body = {REST_TABLE(access_fields)}, open_body = {.open = true};
 
 static const struct rest_route routes[] = {
@@ -275,15 +293,19 @@ static const struct rest_route routes[] = {
     {"share_type:show", "GET", "/types/{id}", POLICY_READER, show, .status = 200},
     {"share_type:update", "PUT", "/types/{id}", POLICY_ADMIN, update, 200, "share_type", &update_body, 50, 0},
     {"share_type:delete", "DELETE", "/types/{id}", POLICY_ADMIN, cinder_type_delete, .status = 202},
-    {"share_type:list_project_access", "GET", "/types/{id}/share_type_access", POLICY_ADMIN, list_access, .status = 200},
+    {"share_type:list_project_access", "GET", "/types/{id}/share_type_access", POLICY_ADMIN, list_access,
+     .status = 200},
     {"share_type:add_project_access", "POST", "/types/{id}/action", POLICY_ADMIN, cinder_type_access_add, 202,
      "addProjectAccess", &access_body, 0, 0},
-    {"share_type:remove_project_access", "POST", "/types/{id}/action", POLICY_ADMIN, cinder_type_access_remove, 202,
-     "removeProjectAccess", &access_body, 0, 0},
-    {"share_types_extra_spec:index", "GET", "/types/{id}/extra_specs", POLICY_ADMIN, cinder_specs_list, .status = 200},
-    {"share_types_extra_spec:show", "GET", "/types/{id}/extra_specs/{key}", POLICY_ADMIN, cinder_specs_get, .status = 200},
-    {"share_types_extra_spec:create", "POST", "/types/{id}/extra_specs", POLICY_ADMIN, add_specs, 200, "extra_specs",
-     &open_body, 0, 0},
-    {"share_types_extra_spec:delete", "DELETE", "/types/{id}/extra_specs/{key}", POLICY_ADMIN, delete_spec, .status = 202},
+    {"share_type:remove_project_access", "POST", "/types/{id}/action", POLICY_ADMIN,
+     cinder_type_access_remove, 202, "removeProjectAccess", &access_body, 0, 0},
+    {"share_types_extra_spec:index", "GET", "/types/{id}/extra_specs", POLICY_ADMIN, cinder_specs_list,
+     .status = 200},
+    {"share_types_extra_spec:show", "GET", "/types/{id}/extra_specs/{key}", POLICY_ADMIN, cinder_specs_get,
+     .status = 200},
+    {"share_types_extra_spec:create", "POST", "/types/{id}/extra_specs", POLICY_ADMIN, add_specs, 200,
+     "extra_specs", &open_body, 0, 0},
+    {"share_types_extra_spec:delete", "DELETE", "/types/{id}/extra_specs/{key}", POLICY_ADMIN, delete_spec,
+     .status = 202},
 };
 const struct rest_routes share_type_routes = {routes, REST_COUNT(routes)};

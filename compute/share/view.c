@@ -20,7 +20,8 @@ const char *share_status(const Rs__CinderVolume *v)
     if (!rest_is_word("available backing-up", slice_str(v->status)))
         return v->status;
     if (share->fault[0])
-        return share->served && !share->phase[0] && share->served_size < v->size ? "extending_error" : "error";
+        return share->served && !share->phase[0] && share->served_size < v->size ? "extending_error"
+                                                                                 : "error";
     if (share->phase[0])
         return share->phase;
     if (!share->served)
@@ -69,7 +70,8 @@ static void show_locations(struct rest_call *call, const Rs__CinderVolume *v, js
     for (size_t i = 0; i < json_array_size(locations); i++)
         json_array_append(paths, json_object_get(json_array_get(locations, i), "path"));
     const char *first = json_string_value(json_array_get(paths, 0));
-    json_object_set_new(object, "mount_command", first ? json_sprintf("mount -t nfs4 %s /mnt", first) : json_null());
+    json_object_set_new(object, "mount_command",
+                        first ? json_sprintf("mount -t nfs4 %s /mnt", first) : json_null());
     if (call->version < VERSION_LOCATIONS_APART) {
         json_object_set_new(object, "export_location", first ? json_string(first) : json_null());
         json_object_set(object, "export_locations", paths);
@@ -144,20 +146,24 @@ json_t *share_json(struct rest_call *call, const Rs__CinderVolume *v, bool brief
     if (brief)
         return object;
     json_object_set_new(object, "status", json_string(share_status(v)));
-    if (v->share->served_size && !v->share->phase[0]) /* Kubernetes' driver takes the new size for an extension's end. */
+    if (v->share->served_size &&
+        !v->share->phase[0]) /* Kubernetes' driver takes the new size for an extension's end. */
         json_object_set_new(object, "size", json_integer(v->share->served_size));
     json_object_set_new(object, "share_proto", json_string("NFS"));
     json_object_set_new(object, "share_network_id", text_or_null(v->share->share_network_id));
     json_object_set_new(object, "volume_type", json_string(type));
-    json_object_set_new(object, "share_type", json_string(call->version < VERSION_TYPE_ID ? type : v->type_id));
+    json_object_set_new(object, "share_type",
+                        json_string(call->version < VERSION_TYPE_ID ? type : v->type_id));
     if (call->version >= VERSION_TYPE_ID)
         json_object_set_new(object, "share_type_name", json_string(type));
     if (call->version >= 10)
         json_object_set_new(object, "access_rules_status", json_string(rules_status(call, v->share)));
     if (call->version >= VERSION_PROGRESS)
-        json_object_set_new(object, "progress", json_string(share_text_is(share_status(v), "creating") ? "0%" : "100%"));
+        json_object_set_new(object, "progress",
+                            json_string(share_text_is(share_status(v), "creating") ? "0%" : "100%"));
     if (call->version >= VERSION_SOFT_DELETE)
-        json_object_update_new(object, json_pack("{s:b, s:n}", "is_soft_deleted", false, "scheduled_to_be_deleted_at"));
+        json_object_update_new(
+            object, json_pack("{s:b, s:n}", "is_soft_deleted", false, "scheduled_to_be_deleted_at"));
     if (call->admin)
         json_object_set_new(object, "host", json_string(share_host(manila_of(call), v->id)));
     json_object_set_new(object, "encrypted", json_boolean(cinder_volume_encrypted(v)));
@@ -179,7 +185,8 @@ static bool is_asked(const struct rest_call *call, const char *name, const char 
 
 static bool has_location(struct rest_call *call, const Rs__CinderVolume *v)
 {
-    if (!http_query(call->rq, "export_location_id").size && !http_query(call->rq, "export_location_path").size)
+    if (!http_query(call->rq, "export_location_id").size &&
+        !http_query(call->rq, "export_location_path").size)
         return true;
     json_t *locations = share_locations(call, v);
     bool has = false;
@@ -197,9 +204,11 @@ static bool is_listed(struct rest_call *call, const ProtobufCMessage *record)
 
     if (rest_bool_parse(http_query(call->rq, "is_soft_deleted"), &wants_deleted) && wants_deleted)
         return false;
-    return is_asked(call, "status", share_status(v)) && is_asked(call, "share_network_id", v->share->share_network_id) &&
+    return is_asked(call, "status", share_status(v)) &&
+           is_asked(call, "share_network_id", v->share->share_network_id) &&
            is_asked(call, "host", call->admin ? share_host(manila_of(call), v->id) : "") &&
-           is_asked(call, "share_group_id", "") && is_asked(call, "share_server_id", "") && has_location(call, v);
+           is_asked(call, "share_group_id", "") && is_asked(call, "share_server_id", "") &&
+           has_location(call, v);
 }
 
 static json_t *show(struct rest_call *call, const ProtobufCMessage *record)

@@ -66,7 +66,8 @@ static struct ring_layout layout_of(const struct blob_places *places)
     struct ring_layout layout = {.needed = places->policy->k};
 
     for (uint32_t i = 0; i < places->count; i++)
-        if (places->alive >> i & 1 && !blob_is_given_up(places->client, ring_device(places->ring, places->device[i])))
+        if (places->alive >> i & 1 &&
+            !blob_is_given_up(places->client, ring_device(places->ring, places->device[i])))
             ring_layout_add(&layout, ring_device(places->ring, places->device[i]),
                             UINT32_C(1) << places->fragment[i]);
     return layout;

@@ -101,7 +101,8 @@ static struct rpc_message *copy_for(const struct rpc_message *received, const Rs
     head->chunk->fragment = to->fragment;
     head->n_relay_to = 0;
     message->head = &head->base;
-    for (const struct buf_part *part = received->parts; part < received->parts + received->parts_count; part++)
+    for (const struct buf_part *part = received->parts; part < received->parts + received->parts_count;
+         part++)
         if (rpc_message_add(message, part->buf, part->offset, part->size))
             return rpc_message_unref(message);
     return message;
@@ -125,7 +126,8 @@ void blob_relay_send(struct rpc_fan *fan, const struct rpc_request *request)
 static bool is_any_awaited(const Rs__BlobWrite *head, uint64_t open, const struct blob_directory *directory)
 {
     for (uint32_t i = 0; i < head->n_relay_to; i++)
-        if (open >> i & 1 && (!directory || blob_keep_waiting(directory, (uint16_t)head->relay_to[i]->device)))
+        if (open >> i & 1 &&
+            (!directory || blob_keep_waiting(directory, (uint16_t)head->relay_to[i]->device)))
             return true;
     return false;
 }

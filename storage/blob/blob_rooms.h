@@ -12,7 +12,8 @@ static inline bool blob_distant(const struct blob_client *client, const struct r
 
 static inline uint32_t blob_room_out(const struct blob_client *client)
 {
-    return rooms_exist(client->directory.rooms) ? rooms_out(client->directory.rooms, env_now(client->env)) : 0;
+    return rooms_exist(client->directory.rooms) ? rooms_out(client->directory.rooms, env_now(client->env))
+                                                : 0;
 }
 
 /* Copies in a room that is out count for nothing, or a writer there could go on behind a cut. */

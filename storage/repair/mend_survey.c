@@ -27,7 +27,8 @@ static bool is_recent(const struct mend *mend, const struct mend_look *look)
     const struct rooms *rooms = mend->o.directory.rooms;
 
     /* What was begun while a room was out may be whole, and yet in one room only. */
-    if (rooms_exist(rooms) && rooms->was_out_at && env_now(mend->env) - age_ms * NS_PER_MS < rooms->was_out_at)
+    if (rooms_exist(rooms) && rooms->was_out_at &&
+        env_now(mend->env) - age_ms * NS_PER_MS < rooms->was_out_at)
         return false;
     return look->answered == mend_all(look) && age_ms >= 0 && age_ms < mend_soon_ms(mend);
 }

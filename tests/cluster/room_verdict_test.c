@@ -11,7 +11,8 @@
 static int64_t now;
 
 /* Reviews every 100 ms, and returns the room that is out at the end. */
-static uint32_t after_ms(struct room_verdict *verdict, int ms, struct room_report first, struct room_report second)
+static uint32_t after_ms(struct room_verdict *verdict, int ms, struct room_report first,
+                         struct room_report second)
 {
     for (int64_t end = now + ms * NS_PER_MS; now < end;) {
         now += 100 * NS_PER_MS;

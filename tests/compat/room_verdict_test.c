@@ -25,7 +25,8 @@ static void sample__is_read_and_written_alike(void **state)
 
 static void damaged_file__is_no_verdict(void **state)
 {
-    static const char *const damaged[] = {"", "2", "2 ", " parted\n", "2 part", "65536 parted\n", "-1 parted\n"};
+    static const char *const damaged[] = {"",           "2", "2 ", " parted\n", "2 part", "65536 parted\n",
+                                          "-1 parted\n"};
     uint32_t zone;
     bool parted;
 

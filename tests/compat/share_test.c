@@ -25,7 +25,8 @@ static void volume__gives_the_status_of_its_share(void **state)
     expect_status(SLICE(VOLUME_OF_2_GIB SETTINGS("\004") SERVED SERVED_SIZE("\002")), "available");
     expect_status(SLICE(VOLUME_OF_2_GIB SETTINGS("\004") SERVED SERVED_SIZE("\001")), "extending");
     expect_status(SLICE(VOLUME_OF_2_GIB SETTINGS("\010") SERVED "\122\002no" SERVED_SIZE("\002")), "error");
-    expect_status(SLICE(VOLUME_OF_2_GIB SETTINGS("\010") SERVED "\122\002no" SERVED_SIZE("\001")), "extending_error");
+    expect_status(SLICE(VOLUME_OF_2_GIB SETTINGS("\010") SERVED "\122\002no" SERVED_SIZE("\001")),
+                  "extending_error");
 }
 
 static void server__admits_the_narrowest_rule_first_and_no_other_text(void **state)
@@ -43,8 +44,9 @@ static void server__admits_the_narrowest_rule_first_and_no_other_text(void **sta
     const char *text = arena_str(&arena, text_slice(&config));
     assert_non_null(strstr(text, "RecoveryRoot = \"/share/clients/port\""));
     assert_non_null(strstr(text, "Path = /share/files;"));
-    assert_string_equal(strstr(text, "    CLIENT"), "    CLIENT { Protocols = 4; Clients = 10.0.0.7/32; Access_Type = RO; }\n"
-                                                    "    CLIENT { Protocols = 4; Clients = 10.0.0.0/8; Access_Type = RW; }\n}\n");
+    assert_string_equal(strstr(text, "    CLIENT"),
+                        "    CLIENT { Protocols = 4; Clients = 10.0.0.7/32; Access_Type = RO; }\n"
+                        "    CLIENT { Protocols = 4; Clients = 10.0.0.0/8; Access_Type = RW; }\n}\n");
     text_done(&config);
     arena_done(&arena);
 }

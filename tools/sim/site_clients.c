@@ -71,8 +71,8 @@ WAITS static int write_object(struct cloud *cloud, const struct site_write *writ
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     int rc = open_container(cloud, number, &container, err);
     if (rc == 0)
-        rc = object_put_new(cloud->services->objects, container, name_of(number, name), size, soon(cloud) + hold,
-                            &arena, &put, err);
+        rc = object_put_new(cloud->services->objects, container, name_of(number, name), size,
+                            soon(cloud) + hold, &arena, &put, err);
     if (rc == 0)
         rc = object_put_bytes(put, slice_of(bytes->data, first), err);
     while (rc == 0 && write->held)

@@ -96,7 +96,8 @@ int site_compute_start(struct cloud *cloud, struct error *err)
                                               .directory = "srv/servers",
                                               .network = host->agent,
                                               .disk_gb = DISK_GB,
-                                              .reserved_memory_mib = has_rooms ? 0 : NOVA_RESERVED_MEMORY_AUTO,
+                                              .reserved_memory_mib =
+                                                  has_rooms ? 0 : NOVA_RESERVED_MEMORY_AUTO,
                                               .keep = true,
                                               .storage_ready = cloud_storage_seen,
                                               .ctx = cloud};

@@ -53,7 +53,8 @@ static void follow_faults(struct rooms_run *run)
 
     for (uint32_t id = SITE_FIRST; id <= site->shape.nodes; id++) {
         enum rooms_place own = place_of(site, id);
-        bool has_store = rooms_are_linked(run, own, (own + 1) % PLACES) || rooms_are_linked(run, own, (own + 2) % PLACES);
+        bool has_store =
+            rooms_are_linked(run, own, (own + 1) % PLACES) || rooms_are_linked(run, own, (own + 2) % PLACES);
 
         site->net.cut[id][SITE_STORE] = site->net.cut[SITE_STORE][id] =
             !has_store || site->sim.now < run->election_until;
@@ -288,7 +289,8 @@ static void kernel_changed(struct site *site)
 
 WAITS static int furnish(struct cloud *cloud, void *unused)
 {
-    json_t *limits = json_pack("{s:i, s:i}", "after_seconds", REBUILD_DELAY_S, "max_percent", 100), *answer = NULL;
+    json_t *limits = json_pack("{s:i, s:i}", "after_seconds", REBUILD_DELAY_S, "max_percent", 100),
+           *answer = NULL;
     int rc = rebuild_set(cloud, limits, &answer, &(struct error){0});
 
     json_decref(limits);

@@ -62,7 +62,8 @@ struct census {
     bool has_blob;
 };
 
-static bool holds_copy(const struct site_node *node, uint32_t drive, const Rs__Extent *extent, uint8_t fragment)
+static bool holds_copy(const struct site_node *node, uint32_t drive, const Rs__Extent *extent,
+                       uint8_t fragment)
 {
     struct chunk_id id = {.fragment = fragment};
     uint8_t key[INDEX_KEY_BYTES];
@@ -140,7 +141,9 @@ static uint64_t count_bytes_between_rooms(const struct site *site)
 
     for (uint32_t from = SITE_FIRST; from <= site->shape.nodes; from++)
         for (uint32_t to = SITE_FIRST; to <= site->shape.nodes; to++)
-            bytes += place_of(site, from) + place_of(site, to) == ROOM_A + ROOM_B ? site->net.payload[from][to] : 0;
+            bytes += place_of(site, from) + place_of(site, to) == ROOM_A + ROOM_B
+                         ? site->net.payload[from][to]
+                         : 0;
     return bytes;
 }
 
@@ -203,7 +206,8 @@ static bool goes_on(struct rooms_run *run, enum rooms_place room)
     struct site_write write = {.size = BLOB_BYTES};
     uint32_t node = rooms_node_in(run, room);
 
-    if (!node || !readiness_ready(&site->node[node].process->cloud) || site_call(site, node, site_write, &write))
+    if (!node || !readiness_ready(&site->node[node].process->cloud) ||
+        site_call(site, node, site_write, &write))
         return false;
     struct census census = {.number = write.number};
     if (site_call(site, node, count_copies, &census) || census.copies[room] != COPIES_IN_A_ROOM)

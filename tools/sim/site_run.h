@@ -23,9 +23,10 @@ struct site_run {
     struct site_object object[SITE_OBJECTS_MAX + SITE_OBJECTS_BESIDES]; /* Each is written once. */
     uint32_t objects;
     uint64_t ok, failed, kills;
-    void (*acknowledged)(struct site_run *run, uint32_t node, uint32_t number, int64_t began); /* May be NULL. */
-    int64_t changed_at; /* When a fault last began or ended. */
-    int64_t thawed_at;  /* Of any node. What it had decided before it froze may be written then. */
+    void (*acknowledged)(struct site_run *run, uint32_t node, uint32_t number,
+                         int64_t began); /* May be NULL. */
+    int64_t changed_at;                  /* When a fault last began or ended. */
+    int64_t thawed_at; /* Of any node. What it had decided before it froze may be written then. */
 
     uint32_t rebuild_after_s, rebuild_max_percent;
     struct {
@@ -45,7 +46,8 @@ static inline struct site_run *site_run_of(const struct cloud *cloud)
 /* site_run.c */
 void site_run(const struct scenario *scenario, uint64_t seed, uint32_t steps, bool verbose,
               struct sim_result *ret_result);
-void site_run_end(struct site_run *run, struct sim_result *ret_result); /* Frees the run, unless it has failed. */
+void site_run_end(struct site_run *run,
+                  struct sim_result *ret_result); /* Frees the run, unless it has failed. */
 
 /* site_clients.c. Each function takes the node's cloud, and runs as one of its tasks. */
 WAITS int site_make_containers(struct cloud *cloud, void *unused);
@@ -58,7 +60,8 @@ struct site_write {
     struct cloud *cloud;
 };
 WAITS int site_write(struct cloud *cloud, void *write);
-void site_write_begin(struct site *site, uint32_t node, struct site_write *write); /* From outside of tasks. */
+void site_write_begin(struct site *site, uint32_t node,
+                      struct site_write *write); /* From outside of tasks. */
 WAITS void site_writer(void *cloud);
 WAITS int site_look_up(struct cloud *cloud, uint32_t number, struct arena *arena, struct object *ret,
                        struct error *err);

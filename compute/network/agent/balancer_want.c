@@ -92,7 +92,8 @@ void want_shares(struct want_draft *d)
 {
     MIRROR_EACH_BY(r, d->options->mirror, SHARE_SERVER, "host", d->options->host) {
         const char *id = record_text(r->message, "id");
-        const struct mirror_record *port = mirror_get(d->options->mirror, PORT, record_text(r->message, "port_id"));
+        const struct mirror_record *port =
+            mirror_get(d->options->mirror, PORT, record_text(r->message, "port_id"));
         struct want_space *space = port ? want_space_add(d, WANT_FILE_SHARE, id) : NULL;
 
         if (space && space->id)

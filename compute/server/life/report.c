@@ -32,7 +32,8 @@ static int64_t free_mib(const struct mirror *mirror, const Rs__NovaHost *host)
 }
 
 /* Like the scheduler, it fills the emptiest first. Returns the memory that finds no room. */
-static int64_t place_servers(const struct mirror *mirror, const Rs__NovaHost *host, int64_t *room, size_t count)
+static int64_t place_servers(const struct mirror *mirror, const Rs__NovaHost *host, int64_t *room,
+                             size_t count)
 {
     int64_t missing = 0;
 
@@ -49,13 +50,15 @@ static int64_t place_servers(const struct mirror *mirror, const Rs__NovaHost *ho
     return missing;
 }
 
-static bool fails_with(const struct nova *nova, const Rs__NovaHost *other, const Rs__NovaHost *host, bool whole_zone)
+static bool fails_with(const struct nova *nova, const Rs__NovaHost *other, const Rs__NovaHost *host,
+                       bool whole_zone)
 {
     return other == host || (whole_zone && zone_of_node(nova, other->node) == zone_of_node(nova, host->node));
 }
 
 /* Memory of its servers, or of its whole zone's, that the others have no room for. */
-static int64_t shortfall_mib(const struct nova *nova, const Rs__NovaHost *host, bool whole_zone, struct arena *arena)
+static int64_t shortfall_mib(const struct nova *nova, const Rs__NovaHost *host, bool whole_zone,
+                             struct arena *arena)
 {
     const struct mirror *mirror = &nova->rest.mirror;
     int64_t *room = arena_array(arena, int64_t, mirror_count_by(mirror, SERVER_HOST, NULL, NULL)),
@@ -65,7 +68,8 @@ static int64_t shortfall_mib(const struct nova *nova, const Rs__NovaHost *host, 
     if (!room)
         return 0;
     for (const struct mirror_record *r = mirror->first[SERVER_HOST]; r; r = r->after)
-        room[count++] = fails_with(nova, SERVER_HOST_OF(r), host, whole_zone) ? 0 : free_mib(mirror, SERVER_HOST_OF(r));
+        room[count++] =
+            fails_with(nova, SERVER_HOST_OF(r), host, whole_zone) ? 0 : free_mib(mirror, SERVER_HOST_OF(r));
     for (const struct mirror_record *r = mirror->first[SERVER_HOST]; r; r = r->after)
         if (fails_with(nova, SERVER_HOST_OF(r), host, whole_zone))
             missing += place_servers(mirror, SERVER_HOST_OF(r), room, count);
@@ -83,8 +87,10 @@ static json_t *zones_json(const struct nova *nova, struct arena *arena)
         while (!fails_with(nova, SERVER_HOST_OF(first), SERVER_HOST_OF(r), true))
             first = first->after;
         if (first == r)
-            json_array_append_new(zones, json_pack("{s:I, s:I}", "zone", (json_int_t)zone_of_node(nova, SERVER_HOST_OF(r)->node),
-                                                   "shortfall_mib", (json_int_t)shortfall_mib(nova, SERVER_HOST_OF(r), true, arena)));
+            json_array_append_new(
+                zones,
+                json_pack("{s:I, s:I}", "zone", (json_int_t)zone_of_node(nova, SERVER_HOST_OF(r)->node),
+                          "shortfall_mib", (json_int_t)shortfall_mib(nova, SERVER_HOST_OF(r), true, arena)));
     }
     return zones;
 }
@@ -203,5 +209,6 @@ json_t *nova_hosts_report(struct nova *nova)
     }
     json_t *zones = zones_json(nova, &arena);
     arena_done(&arena);
-    return json_pack("{s:b, s:o, s:o}", "auto_restart", restart_is_on(&nova->rest.mirror), "hosts", hosts, "zones", zones);
+    return json_pack("{s:b, s:o, s:o}", "auto_restart", restart_is_on(&nova->rest.mirror), "hosts", hosts,
+                     "zones", zones);
 }

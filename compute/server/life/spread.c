@@ -49,10 +49,13 @@ static const Rs__NovaHost *better_host(const struct nova *nova, const Rs__NovaSe
         return NULL;
     moving.job = JOB(MIGRATE_LIVE);
     moving.target_host = "";
-    const Rs__NovaHost *to = schedule_choose(
-        &(struct schedule){
-            .mirror = mirror, .server = &moving, .flavor = s->flavor, .now_us = now_us, .arena = arena, .nova = nova},
-        &why);
+    const Rs__NovaHost *to = schedule_choose(&(struct schedule){.mirror = mirror,
+                                                                .server = &moving,
+                                                                .flavor = s->flavor,
+                                                                .now_us = now_us,
+                                                                .arena = arena,
+                                                                .nova = nova},
+                                             &why);
     return to && fill_of(mirror, to, s->flavor->ram) < fill_of(mirror, SERVER_HOST_OF(record), 0) ? to : NULL;
 }
 

@@ -19,7 +19,8 @@ bool link_write(int socket, const void *head, size_t head_size, const void *data
 
 /* kernel_device.c. False: this kernel has no NBD client. Requests wait when the connection is lost, until the device
  * is dropped. The device also ends with this process and its last mount. */
-bool kernel_device_open(const struct nbd_link *link, const char *id, char ret_path[DEVICE_PATH_MAX], uint32_t *ret_index);
+bool kernel_device_open(const struct nbd_link *link, const char *id, char ret_path[DEVICE_PATH_MAX],
+                        uint32_t *ret_index);
 void kernel_device_drop(uint32_t index);
 /* The device of a killed supervisor keeps its connection while the old mount writes back, under the next mount. */
 void kernel_device_drop_old(const char *id);

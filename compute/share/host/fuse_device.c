@@ -55,7 +55,8 @@ static void answer(uint64_t unique, int error, const void *data, size_t size)
     struct fuse_out_header head = {.len = (uint32_t)(sizeof head + size), .error = -error, .unique = unique};
     const struct iovec parts[] = {{&head, sizeof head}, {(void *)data, size}};
 
-    if (writev(bridge.fuse, parts, 2) < 0 && errno != ENOENT && errno != ENODEV) /* ENOENT: its caller was killed. */
+    if (writev(bridge.fuse, parts, 2) < 0 && errno != ENOENT &&
+        errno != ENODEV) /* ENOENT: its caller was killed. */
         share_fail("cannot answer FUSE: %s", error_text(errno));
 }
 
@@ -77,7 +78,8 @@ static struct flight *take_flight(const struct fuse_in_header *in, uint32_t size
     return flight;
 }
 
-static bool send_request(const struct flight *flight, uint16_t command, uint64_t offset, uint32_t size, const void *payload)
+static bool send_request(const struct flight *flight, uint16_t command, uint64_t offset, uint32_t size,
+                         const void *payload)
 {
     uint8_t head[NBD_REQUEST_BYTES];
 
@@ -93,9 +95,11 @@ static bool send_request(const struct flight *flight, uint16_t command, uint64_t
 /* The loop device discards and zeroes by fallocate(). Both leave a hole, which reads as zeros. */
 static bool send_zeroes(const struct fuse_in_header *in, const struct fuse_fallocate_in *range)
 {
-    const struct flight *flight = take_flight(in, 0, (uint32_t)((range->length + ZERO_BYTES_MAX - 1) / ZERO_BYTES_MAX));
+    const struct flight *flight =
+        take_flight(in, 0, (uint32_t)((range->length + ZERO_BYTES_MAX - 1) / ZERO_BYTES_MAX));
 
-    for (uint64_t offset = range->offset, end = offset + range->length; offset < end; offset += ZERO_BYTES_MAX)
+    for (uint64_t offset = range->offset, end = offset + range->length; offset < end;
+         offset += ZERO_BYTES_MAX)
         if (!send_request(flight, NBD_CMD_WRITE_ZEROES, offset,
                           (uint32_t)(end - offset < ZERO_BYTES_MAX ? end - offset : ZERO_BYTES_MAX), NULL))
             return false;
@@ -104,22 +108,26 @@ static bool send_zeroes(const struct fuse_in_header *in, const struct fuse_fallo
 
 static void answer_init(const struct fuse_in_header *in, const struct fuse_init_in *offer)
 {
-    const struct fuse_init_out terms = {.major = FUSE_KERNEL_VERSION,
-                                        .minor = FUSE_KERNEL_MINOR_VERSION,
-                                        .flags = offer->flags & (FUSE_ASYNC_READ | FUSE_BIG_WRITES | FUSE_ASYNC_DIO | FUSE_MAX_PAGES),
-                                        .max_background = NBD_REQUESTS_MAX,
-                                        .congestion_threshold = NBD_REQUESTS_MAX,
-                                        .max_write = PAYLOAD_MAX,
-                                        .max_pages = PAGES_MAX};
+    const struct fuse_init_out terms = {
+        .major = FUSE_KERNEL_VERSION,
+        .minor = FUSE_KERNEL_MINOR_VERSION,
+        .flags = offer->flags & (FUSE_ASYNC_READ | FUSE_BIG_WRITES | FUSE_ASYNC_DIO | FUSE_MAX_PAGES),
+        .max_background = NBD_REQUESTS_MAX,
+        .congestion_threshold = NBD_REQUESTS_MAX,
+        .max_write = PAYLOAD_MAX,
+        .max_pages = PAGES_MAX};
 
     answer(in->unique, 0, &terms, sizeof terms);
 }
 
 static void answer_attributes(const struct fuse_in_header *in)
 {
-    const struct fuse_attr_out out = {
-        .attr_valid = FOREVER_S,
-        .attr = {.ino = FUSE_ROOT_ID, .size = bridge.link.size, .mode = S_IFREG | 0600, .nlink = 1, .blksize = DEVICE_BLOCK_BYTES}};
+    const struct fuse_attr_out out = {.attr_valid = FOREVER_S,
+                                      .attr = {.ino = FUSE_ROOT_ID,
+                                               .size = bridge.link.size,
+                                               .mode = S_IFREG | 0600,
+                                               .nlink = 1,
+                                               .blksize = DEVICE_BLOCK_BYTES}};
 
     answer(in->unique, 0, &out, sizeof out);
 }
@@ -134,7 +142,8 @@ static bool handle(const struct fuse_in_header *in)
     case FUSE_READ:
         return send_request(take_flight(in, read->size, 1), NBD_CMD_READ, read->offset, read->size, NULL);
     case FUSE_WRITE:
-        return send_request(take_flight(in, write->size, 1), NBD_CMD_WRITE, write->offset, write->size, write + 1);
+        return send_request(take_flight(in, write->size, 1), NBD_CMD_WRITE, write->offset, write->size,
+                            write + 1);
     case FUSE_FALLOCATE:
         return send_zeroes(in, (const void *)(in + 1));
     case FUSE_INIT:
@@ -147,7 +156,8 @@ static bool handle(const struct fuse_in_header *in)
         answer(in->unique, 0, &(struct fuse_open_out){0}, sizeof(struct fuse_open_out));
         return true;
     case FUSE_STATFS: /* The loop device discards in units of this size, or not at all. */
-        answer(in->unique, 0, &(struct fuse_statfs_out){.st.bsize = DEVICE_BLOCK_BYTES}, sizeof(struct fuse_statfs_out));
+        answer(in->unique, 0, &(struct fuse_statfs_out){.st.bsize = DEVICE_BLOCK_BYTES},
+               sizeof(struct fuse_statfs_out));
         return true;
     case FUSE_FORGET:
     case FUSE_BATCH_FORGET:
@@ -180,7 +190,8 @@ static void finish(struct flight *flight, const void *data)
     else if (flight->opcode == FUSE_READ)
         answer(flight->unique, 0, data, flight->size);
     else
-        answer(flight->unique, 0, &(struct fuse_write_out){.size = flight->size}, sizeof(struct fuse_write_out));
+        answer(flight->unique, 0, &(struct fuse_write_out){.size = flight->size},
+               sizeof(struct fuse_write_out));
     flight->unique = 0;
     sem_post(&bridge.room);
 }
@@ -192,7 +203,8 @@ static void *pass_replies(void *buffer)
     while (link_read(bridge.link.socket, head, sizeof head)) {
         uint64_t cookie = get_u64be(head + 8);
 
-        if (get_u32be(head) != NBD_SIMPLE_REPLY_MAGIC || cookie >= NBD_REQUESTS_MAX || !bridge.flights[cookie].unique)
+        if (get_u32be(head) != NBD_SIMPLE_REPLY_MAGIC || cookie >= NBD_REQUESTS_MAX ||
+            !bridge.flights[cookie].unique)
             break;
         struct flight *flight = &bridge.flights[cookie];
         if (get_u32be(head + 4))
@@ -235,18 +247,21 @@ void fuse_device_attach(int fuse, int mounted, char ret_path[DEVICE_PATH_MAX])
 {
     char options[128];
 
-    snprintf(options, sizeof options, "fd=%d,rootmode=%o,user_id=0,group_id=0,max_read=%d", fuse, S_IFREG, PAYLOAD_MAX);
+    snprintf(options, sizeof options, "fd=%d,rootmode=%o,user_id=0,group_id=0,max_read=%d", fuse, S_IFREG,
+             PAYLOAD_MAX);
     close(share_must(open(FILE_NAME, O_CREAT | O_WRONLY | O_CLOEXEC, 0600), "cannot make a mount point"));
     share_must(mount("ringstack", FILE_NAME, "fuse", MS_NOSUID | MS_NODEV, options), "cannot mount FUSE");
     close(fuse);
     share_must(write(mounted, "", 1), "cannot tell the supervisor");
     int file = share_must(open(FILE_NAME, O_RDWR | O_DIRECT | O_CLOEXEC), "cannot open the disk");
     int control = share_must(open("/dev/loop-control", O_RDWR | O_CLOEXEC), "cannot open /dev/loop-control");
-    const struct loop_config config = {
-        .fd = (uint32_t)file, .block_size = DEVICE_BLOCK_BYTES, .info.lo_flags = LO_FLAGS_AUTOCLEAR | LO_FLAGS_DIRECT_IO};
+    const struct loop_config config = {.fd = (uint32_t)file,
+                                       .block_size = DEVICE_BLOCK_BYTES,
+                                       .info.lo_flags = LO_FLAGS_AUTOCLEAR | LO_FLAGS_DIRECT_IO};
 
     for (int tries = 1;; tries++) { /* Another process may take the free device first. */
-        snprintf(ret_path, DEVICE_PATH_MAX, "/dev/loop%d", share_must(ioctl(control, LOOP_CTL_GET_FREE), "no loop device"));
+        snprintf(ret_path, DEVICE_PATH_MAX, "/dev/loop%d",
+                 share_must(ioctl(control, LOOP_CTL_GET_FREE), "no loop device"));
         int loop = share_must(open(ret_path, O_RDWR | O_CLOEXEC), "cannot open a loop device");
         if (ioctl(loop, LOOP_CONFIGURE, &config) == 0)
             break; /* It stays open, since its last close ends it. */

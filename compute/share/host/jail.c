@@ -20,11 +20,17 @@
 
 #define ROOT "root"
 #define GANESHA "/usr/bin/ganesha.nfsd"
-#define KEPT_CAPABILITIES                                                                                            \
-    (1U << CAP_DAC_READ_SEARCH | 1U << CAP_DAC_OVERRIDE | 1U << CAP_CHOWN | 1U << CAP_FOWNER | 1U << CAP_FSETID |    \
-     1U << CAP_SETUID | 1U << CAP_SETGID | 1U << CAP_MKNOD)
+#define KEPT_CAPABILITIES                                                                                    \
+    (1U << CAP_DAC_READ_SEARCH | 1U << CAP_DAC_OVERRIDE | 1U << CAP_CHOWN | 1U << CAP_FOWNER |               \
+     1U << CAP_FSETID | 1U << CAP_SETUID | 1U << CAP_SETGID | 1U << CAP_MKNOD)
 
-enum { CAPABILITIES = 64, DATA_BYTES_MAX = 1 << 30, FILES_MAX = 65536, OPTIONS_MAX = 128, SEALED = MS_NOSUID | MS_NODEV };
+enum {
+    CAPABILITIES = 64,
+    DATA_BYTES_MAX = 1 << 30,
+    FILES_MAX = 65536,
+    OPTIONS_MAX = 128,
+    SEALED = MS_NOSUID | MS_NODEV
+};
 
 static void make_directory(const char *path)
 {
@@ -32,7 +38,8 @@ static void make_directory(const char *path)
         share_must(-1, path);
 }
 
-static void mount_at(const char *path, const char *source, const char *type, unsigned long flags, const char *options)
+static void mount_at(const char *path, const char *source, const char *type, unsigned long flags,
+                     const char *options)
 {
     make_directory(path);
     if (mount(source, path, type, flags, options) != 0)
@@ -53,11 +60,12 @@ static void mount_share(const struct share_run *run)
 {
     char options[OPTIONS_MAX];
 
-    snprintf(options, sizeof options, "errors=remount-ro,discard,noinit_itable,resuid=%d,resgid=%d", SHARE_RESERVE_ID,
-             SHARE_RESERVE_ID);
+    snprintf(options, sizeof options, "errors=remount-ro,discard,noinit_itable,resuid=%d,resgid=%d",
+             SHARE_RESERVE_ID, SHARE_RESERVE_ID);
     make_directory(ROOT JAIL_MOUNT);
     if (mount(run->device, ROOT JAIL_MOUNT, "ext4", SEALED | MS_NOEXEC | MS_DIRSYNC, options) != 0)
-        share_fail("its file system cannot be mounted: %s", errno == EINVAL ? "the superblock is damaged" : error_text(errno));
+        share_fail("its file system cannot be mounted: %s",
+                   errno == EINVAL ? "the superblock is damaged" : error_text(errno));
 }
 
 int jail_remount(const char *option)
@@ -70,7 +78,8 @@ static void make_devices(void)
 {
     mount_at(ROOT "/dev", "none", "tmpfs", MS_NOSUID, "size=4k,mode=755");
     share_must(mknod(ROOT "/dev/null", S_IFCHR | 0666, makedev(1, 3)) |
-                   mknod(ROOT "/dev/urandom", S_IFCHR | 0444, makedev(1, 9)), "cannot make devices");
+                   mknod(ROOT "/dev/urandom", S_IFCHR | 0444, makedev(1, 9)),
+               "cannot make devices");
     mount_at(ROOT "/dev", "none", "tmpfs", MS_REMOUNT | MS_RDONLY | MS_NOSUID, NULL);
 }
 
@@ -86,14 +95,16 @@ void jail_enter(const struct share_run *run)
     mount_at(ROOT "/usr", "none", "overlay", SEALED | MS_RDONLY, "lowerdir=/usr:" ROOT "/run");
     mount_at(ROOT "/proc", "none", "proc", SEALED | MS_NOEXEC | MS_RDONLY, "subset=pid");
     share_must(symlink("usr/lib", ROOT "/lib") | symlink("usr/lib64", ROOT "/lib64") |
-                   symlink("../proc/self/mounts", ROOT "/etc/mtab"), "cannot make links");
+                   symlink("../proc/self/mounts", ROOT "/etc/mtab"),
+               "cannot make links");
     write_file(ROOT "/etc/netconfig", "tcp tpi_cots_ord v inet tcp - -\ntcp6 tpi_cots_ord v inet6 tcp - -\n"
                                       "udp tpi_clts v inet udp - -\nudp6 tpi_clts v inet6 udp - -\n");
     share_must(setns(SHARE_FD_NETWORK, CLONE_NEWNET), "cannot enter its network");
     close(SHARE_FD_NETWORK);
     /* Clients reclaim their locks only from a server with the same name. */
     share_must(sethostname(run->id, strlen(run->id)), "cannot set its name");
-    share_must(chdir(ROOT) | syscall(SYS_pivot_root, ".", ".") | umount2(".", MNT_DETACH) | chdir("/"), "cannot change its root");
+    share_must(chdir(ROOT) | syscall(SYS_pivot_root, ".", ".") | umount2(".", MNT_DETACH) | chdir("/"),
+               "cannot change its root");
 }
 
 static void set_limit(int resource, rlim_t most)
@@ -107,8 +118,8 @@ static void set_limit(int resource, rlim_t most)
 
 void jail_exec_ganesha(int log)
 {
-    static const char *const arguments[] = {GANESHA, "-F", "-L", "STDERR", "-f", "/etc/" SHARE_CONFIG_FILE,
-                                            "-p", "/run/ganesha.pid", NULL};
+    static const char *const arguments[] = {
+        GANESHA, "-F", "-L", "STDERR", "-f", "/etc/" SHARE_CONFIG_FILE, "-p", "/run/ganesha.pid", NULL};
     static const char *const environment[] = {"LC_ALL=C", "MALLOC_ARENA_MAX=2", NULL};
     sigset_t none;
 
@@ -116,7 +127,8 @@ void jail_exec_ganesha(int log)
     sigprocmask(SIG_SETMASK, &none, NULL);
     /* The keeper's is on the host's /dev, and any descriptor of a file system serves to open its handles. */
     share_must(dup2(open("/dev/null", O_RDONLY), STDIN_FILENO), "no standard input");
-    share_must(dup2(log, STDOUT_FILENO) | dup2(log, STDERR_FILENO) | close_range(STDERR_FILENO + 1, ~0U, 0), "no log");
+    share_must(dup2(log, STDOUT_FILENO) | dup2(log, STDERR_FILENO) | close_range(STDERR_FILENO + 1, ~0U, 0),
+               "no log");
     set_limit(RLIMIT_DATA, DATA_BYTES_MAX);
     set_limit(RLIMIT_NOFILE, FILES_MAX);
     set_limit(RLIMIT_CORE, 0);

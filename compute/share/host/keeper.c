@@ -37,6 +37,7 @@ enum {
     READ_AHEAD_SECTORS = (8 << 20) / 512,
     GANESHA_MS = 30 * 1000, /* To start, or to read its rules again. */
     REQUEST_MS = 1000,
+    DAMAGE_LOOK_MS = 5000,   /* A look reads the kernel's copy of the superblock. */
     LOG_BYTES_MAX = 1 << 20, /* Clients can make Ganesha write without end. */
     LINE_MAX_BYTES = 1024,
     FTW_FILES = 16
@@ -49,6 +50,7 @@ static struct {
     uint64_t first_gib; /* That it was to have when this process began. */
     uint64_t placement;
     bool is_frozen;
+    bool is_damaged; /* The file system had recorded errors when it was mounted. */
     char line[LINE_MAX_BYTES];
     size_t line_size, logged;
 } keeper;
@@ -61,7 +63,8 @@ static bool may_format(const struct share_run *run, int device)
     static const uint8_t zeros[DEVICE_BLOCK_BYTES];
     uint8_t first[DEVICE_BLOCK_BYTES];
 
-    return run->blank && share_must(pread(device, first, sizeof first, 0), "cannot read its disk") == sizeof first &&
+    return run->blank &&
+           share_must(pread(device, first, sizeof first, 0), "cannot read its disk") == sizeof first &&
            memcmp(first, zeros, sizeof first) == 0;
 }
 
@@ -71,7 +74,8 @@ static bool run_tool(const char *const *arguments)
     int status = 0;
     pid_t pid;
 
-    errno = posix_spawn(&pid, arguments[0], NULL, NULL, (char *const *)arguments, (char *const[]){"EXT2FS_NO_MTAB_OK=1", NULL});
+    errno = posix_spawn(&pid, arguments[0], NULL, NULL, (char *const *)arguments,
+                        (char *const[]){"EXT2FS_NO_MTAB_OK=1", NULL});
     if (errno)
         share_must(-1, arguments[0]);
     return waitpid(pid, &status, 0) == pid && status == 0;
@@ -80,9 +84,10 @@ static bool run_tool(const char *const *arguments)
 /* The reserve is 0.2% of the size. */
 static void format(const struct share_run *run, const char *size)
 {
-    if (!run_tool((const char *const[]){MKE2FS, "-q", "-t", "ext4", "-T", "default", "-b", "4096", "-i", "8192", "-m", "0.2", "-O",
-                                        "64bit,metadata_csum,extent,huge_file,large_dir,meta_bg,^resize_inode", "-E",
-                                        "nodiscard,assume_storage_prezeroed=1", run->device, size, NULL}))
+    if (!run_tool((const char *const[]){
+            MKE2FS, "-q", "-t", "ext4", "-T", "default", "-b", "4096", "-i", "8192", "-m", "0.2", "-O",
+            "64bit,metadata_csum,extent,huge_file,large_dir,meta_bg,^resize_inode", "-E",
+            "nodiscard,assume_storage_prezeroed=1", run->device, size, NULL}))
         share_fail("its disk could not be formatted");
 }
 
@@ -94,14 +99,22 @@ struct superblock {
 /* It may be behind the journal. That costs at most one needless attempt to grow. */
 static struct superblock read_superblock(int device)
 {
-    enum { START = 1024, BLOCKS_LOW = 0x4, MAGIC = 0x38, BLOCKS_HIGH = 0x150, ERROR_COUNT = 0x194, EXT4_MAGIC = 0xef53 };
+    enum {
+        START = 1024,
+        BLOCKS_LOW = 0x4,
+        MAGIC = 0x38,
+        BLOCKS_HIGH = 0x150,
+        ERROR_COUNT = 0x194,
+        EXT4_MAGIC = 0xef53
+    };
     uint8_t first[DEVICE_BLOCK_BYTES];
     const uint8_t *at = first + START;
 
     share_must(pread(device, first, sizeof first, 0), "cannot read its disk");
-    return (struct superblock){.gib = ((uint64_t)get_u32le(at + BLOCKS_HIGH) << 32 | get_u32le(at + BLOCKS_LOW)) / BLOCKS_PER_GIB,
-                               .is_ext4 = get_u16le(at + MAGIC) == EXT4_MAGIC,
-                               .has_errors = get_u32le(at + ERROR_COUNT) != 0};
+    return (struct superblock){
+        .gib = ((uint64_t)get_u32le(at + BLOCKS_HIGH) << 32 | get_u32le(at + BLOCKS_LOW)) / BLOCKS_PER_GIB,
+        .is_ext4 = get_u16le(at + MAGIC) == EXT4_MAGIC,
+        .has_errors = get_u32le(at + ERROR_COUNT) != 0};
 }
 
 /* The kernel grows a mounted ext4 only for a process with this capability, which containers withhold. */
@@ -115,7 +128,8 @@ static void grow_unmounted(const struct share_run *run, int device, const char *
 {
     struct superblock before = read_superblock(device);
 
-    if (!before.is_ext4 || before.gib >= run->gib || !run_tool((const char *const[]){E2FSCK, "-p", "-E", "journal_only", run->device, NULL}))
+    if (!before.is_ext4 || before.gib >= run->gib ||
+        !run_tool((const char *const[]){E2FSCK, "-p", "-E", "journal_only", run->device, NULL}))
         return;
     struct superblock replayed = read_superblock(device);
     if (!replayed.has_errors && replayed.gib < run->gib)
@@ -136,7 +150,8 @@ static void prepare_clients(const struct share_run *run)
     snprintf(own, sizeof own, JAIL_CLIENTS "/%s", run->incarnation);
     if (access(own, F_OK) == 0)
         return;
-    nftw(JAIL_CLIENTS, remove_entry, FTW_FILES, FTW_DEPTH | FTW_PHYS | FTW_MOUNT); /* NOLINT(concurrency-mt-unsafe) */
+    nftw(JAIL_CLIENTS, remove_entry, FTW_FILES,
+         FTW_DEPTH | FTW_PHYS | FTW_MOUNT); /* NOLINT(concurrency-mt-unsafe) */
     share_must(mkdir(JAIL_CLIENTS, 0700), "cannot make the directory of its clients");
     share_must(mkdir(own, 0700), "cannot make the directory of its clients");
 }
@@ -148,7 +163,8 @@ static void prepare_export(const struct share_run *run)
         return;
     if (!run->blank)
         share_fail("its file system has lost the directory of its files");
-    share_must(mkdir(JAIL_EXPORT, 0777) | chmod(JAIL_EXPORT, 0777) | syncfs(keeper.mount), "cannot make the directory of its files");
+    share_must(mkdir(JAIL_EXPORT, 0777) | chmod(JAIL_EXPORT, 0777) | syncfs(keeper.mount),
+               "cannot make the directory of its files");
 }
 
 /* With noinit_itable, a growth would write zeros to 3% of the new space while clients wait. Returns an errno. */
@@ -163,6 +179,10 @@ static int resize(uint64_t blocks)
 
 static bool grow(uint64_t gib, struct share_answer *answer)
 {
+    if (keeper.is_damaged) {
+        snprintf(answer->why, sizeof answer->why, "its file system has recorded damage");
+        return false;
+    }
     int why = gib > keeper.gib ? resize(gib * BLOCKS_PER_GIB) : 0;
 
     if (why == 0) {
@@ -185,7 +205,8 @@ static void thaw(void)
 
 static _Noreturn void stop(void)
 {
-    kill(keeper.ganesha, SIGKILL); /* An orderly end would only take longer: clients reclaim their state anyway. */
+    kill(keeper.ganesha,
+         SIGKILL); /* An orderly end would only take longer: clients reclaim their state anyway. */
     thaw();
     waitpid(keeper.ganesha, NULL, 0);
     _exit(0);
@@ -225,14 +246,15 @@ static bool read_output(const char *awaited)
 
 enum keeper_event { EVENT_TIMEOUT, EVENT_READABLE, EVENT_WORDS, EVENT_STOP };
 
-/* Waits for a descriptor, which may be -1, or for words of Ganesha, which may be NULL. 'wait_ms' -1: without end. */
+/* Waits for a descriptor, which may be -1, or for words of Ganesha, which may be NULL. */
 static enum keeper_event await(int descriptor, const char *words, int wait_ms)
 {
     enum { SIGNALS, OUTPUT, OTHER, WATCHED };
-    struct pollfd watched[WATCHED] = {{keeper.signals, POLLIN, 0}, {keeper.output, POLLIN, 0}, {descriptor, POLLIN, 0}};
+    struct pollfd watched[WATCHED] = {
+        {keeper.signals, POLLIN, 0}, {keeper.output, POLLIN, 0}, {descriptor, POLLIN, 0}};
 
-    for (int64_t end = daemon_now_ms() + wait_ms, left = wait_ms; wait_ms < 0 || left > 0; left = end - daemon_now_ms()) {
-        if (poll(watched, WATCHED, wait_ms < 0 ? -1 : (int)left) <= 0)
+    for (int64_t end = daemon_now_ms() + wait_ms, left = wait_ms; left > 0; left = end - daemon_now_ms()) {
+        if (poll(watched, WATCHED, (int)left) <= 0)
             continue;
         if (watched[SIGNALS].revents)
             return EVENT_STOP;
@@ -260,14 +282,16 @@ static bool copy_config(void)
 {
     static struct stat last;
     struct stat status;
-    int from = share_must(openat(keeper.config_directory, SHARE_CONFIG_FILE, O_RDONLY | O_CLOEXEC), "no configuration");
+    int from = share_must(openat(keeper.config_directory, SHARE_CONFIG_FILE, O_RDONLY | O_CLOEXEC),
+                          "no configuration");
 
     share_must(fstat(from, &status), "no configuration");
     bool is_new = status.st_ino != last.st_ino || status.st_mtim.tv_sec != last.st_mtim.tv_sec ||
                   status.st_mtim.tv_nsec != last.st_mtim.tv_nsec;
     last = status;
     unlink("/etc/" SHARE_CONFIG_FILE);
-    int to = share_must(open("/etc/" SHARE_CONFIG_FILE, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600), "cannot copy the configuration");
+    int to = share_must(open("/etc/" SHARE_CONFIG_FILE, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600),
+                        "cannot copy the configuration");
     if (sendfile(to, from, NULL, (size_t)status.st_size) != status.st_size)
         share_fail("cannot copy the configuration");
     close(from);
@@ -356,7 +380,8 @@ static void serve_node(int listener)
 void keeper_run(const struct share_run *run)
 {
     int device = share_must(open(run->device, O_RDONLY | O_CLOEXEC), "cannot open its device");
-    int listener = share_listen(SHARE_CONTROL_SOCKET); /* The node's first request waits there until Ganesha serves. */
+    int listener =
+        share_listen(SHARE_CONTROL_SOCKET); /* The node's first request waits there until Ganesha serves. */
     char size[32];
     sigset_t signals;
 
@@ -373,13 +398,19 @@ void keeper_run(const struct share_run *run)
     ioctl(device, BLKRASET, (unsigned long)READ_AHEAD_SECTORS);
     jail_enter(run);
     keeper.gib = read_superblock(device).gib;
+    keeper.is_damaged = read_superblock(device).has_errors;
     keeper.first_gib = run->gib;
     keeper.placement = run->placement;
     keeper.mount = share_must(open(JAIL_MOUNT, O_RDONLY | O_DIRECTORY | O_CLOEXEC), JAIL_MOUNT);
     prepare_export(run);
     prepare_clients(run);
     start_ganesha();
-    while (await(listener, NULL, -1) != EVENT_STOP)
-        serve_node(listener);
+    for (enum keeper_event event; (event = await(listener, NULL, DAMAGE_LOOK_MS)) != EVENT_STOP;) {
+        if (event == EVENT_READABLE)
+            serve_node(listener);
+        /* The file system has become read-only. The node learns that from the next keeper. */
+        if (!keeper.is_damaged && read_superblock(device).has_errors)
+            share_fail("its file system has found damage");
+    }
     stop();
 }

@@ -89,7 +89,8 @@ static void load_module(void)
         waitpid(pid, NULL, 0);
 }
 
-bool kernel_device_open(const struct nbd_link *link, const char *id, char ret_path[DEVICE_PATH_MAX], uint32_t *ret_index)
+bool kernel_device_open(const struct nbd_link *link, const char *id, char ret_path[DEVICE_PATH_MAX],
+                        uint32_t *ret_index)
 {
     struct request r;
 
@@ -105,7 +106,8 @@ bool kernel_device_open(const struct nbd_link *link, const char *id, char ret_pa
     mnl_attr_put_u64(r.head, NBD_ATTR_TIMEOUT, 0);
     /* An answered write is durable, so the file system need not flush. */
     mnl_attr_put_u64(r.head, NBD_ATTR_SERVER_FLAGS, link->flags & ~(NBD_FLAG_SEND_FLUSH | NBD_FLAG_SEND_FUA));
-    struct nlattr *sockets = mnl_attr_nest_start(r.head, NBD_ATTR_SOCKETS), *item = mnl_attr_nest_start(r.head, NBD_SOCK_ITEM);
+    struct nlattr *sockets = mnl_attr_nest_start(r.head, NBD_ATTR_SOCKETS),
+                  *item = mnl_attr_nest_start(r.head, NBD_SOCK_ITEM);
     mnl_attr_put_u32(r.head, NBD_SOCK_FD, (uint32_t)link->socket);
     mnl_attr_nest_end(r.head, item);
     mnl_attr_nest_end(r.head, sockets);
@@ -148,7 +150,8 @@ void kernel_device_drop_old(const char *id)
 {
     glob_t found = {0};
 
-    glob(DEVICES "*/backend", GLOB_NOSORT, NULL, &found); /* NOLINT(concurrency-mt-unsafe): there is one thread. */
+    glob(DEVICES "*/backend", GLOB_NOSORT, NULL,
+         &found); /* NOLINT(concurrency-mt-unsafe): there is one thread. */
     for (size_t i = 0; i < found.gl_pathc; i++)
         if (has_backend(found.gl_pathv[i], id))
             kernel_device_drop((uint32_t)strtoul(found.gl_pathv[i] + strlen(DEVICES), NULL, 10));

@@ -26,7 +26,7 @@
 enum {
     ARGUMENTS = 7,
     UNMOUNT_MS = 10 * 1000, /* Then the device is taken from under the file system, as in a power cut. */
-    KILL_MS = 500,          /* For Ganesha's threads to see the signal. Those that wait for the disk end later. */
+    KILL_MS = 500, /* For Ganesha's threads to see the signal. Those that wait for the disk end later. */
     SOCKET_BYTES = 8 << 20
 };
 
@@ -76,14 +76,16 @@ bool link_write(int socket, const void *head, size_t head_size, const void *data
     struct iovec parts[] = {{(void *)head, head_size}, {(void *)data, size}};
     struct msghdr message = {.msg_iov = parts, .msg_iovlen = 2};
 
-    while (parts[0].iov_len + parts[1].iov_len) { /* A stop of the process, as by a debugger, cuts a send short. */
+    while (parts[0].iov_len +
+           parts[1].iov_len) { /* A stop of the process, as by a debugger, cuts a send short. */
         ssize_t sent = sendmsg(socket, &message, MSG_NOSIGNAL);
 
         if (sent < 0)
             return false;
         for (struct iovec *part = parts; part < parts + 2; part++) {
             size_t taken = (size_t)sent < part->iov_len ? (size_t)sent : part->iov_len;
-            *part = (struct iovec){taken ? (uint8_t *)part->iov_base + taken : part->iov_base, part->iov_len - taken};
+            *part = (struct iovec){taken ? (uint8_t *)part->iov_base + taken : part->iov_base,
+                                   part->iov_len - taken};
             sent -= (ssize_t)taken;
         }
     }
@@ -131,7 +133,8 @@ static struct nbd_link shake_hands(const struct share_run *run)
     bytes_put_u32be(&w, (uint32_t)strlen(name));
     bytes_put(&w, name, strlen(name));
     bytes_put_u16be(&w, 0);
-    if (!link_read(link.socket, greeting, sizeof greeting) || !link_write(link.socket, request, w.size, NULL, 0))
+    if (!link_read(link.socket, greeting, sizeof greeting) ||
+        !link_write(link.socket, request, w.size, NULL, 0))
         lose_disk();
     while (read_option_reply(&link) != NBD_REP_ACK)
         continue;
@@ -143,8 +146,9 @@ static struct nbd_link shake_hands(const struct share_run *run)
 /* It is process 1 of its namespace, so Ganesha sees no other process, and ends with it. 'fuse' is -1 for a kernel's device. */
 static pid_t start_keeper(struct share_run *run, int fuse, int mounted, char device[DEVICE_PATH_MAX])
 {
-    pid_t pid = share_must(syscall(SYS_clone, CLONE_NEWPID | CLONE_NEWNS | CLONE_NEWIPC | CLONE_NEWUTS | SIGCHLD, 0, 0, 0, 0),
-                           "cannot make namespaces");
+    pid_t pid = share_must(
+        syscall(SYS_clone, CLONE_NEWPID | CLONE_NEWNS | CLONE_NEWIPC | CLONE_NEWUTS | SIGCHLD, 0, 0, 0, 0),
+        "cannot make namespaces");
 
     if (pid)
         return pid;
@@ -152,7 +156,8 @@ static pid_t start_keeper(struct share_run *run, int fuse, int mounted, char dev
     prctl(PR_SET_NAME, "share-keeper");
     prctl(PR_SET_IO_FLUSHER, 0, 0, 0, 0);
     close(SHARE_FD_LIFE);
-    share_must(dup2(share_must(open("/dev/null", O_RDWR | O_CLOEXEC), "no /dev/null"), SHARE_FD_DISK), "no standard input");
+    share_must(dup2(share_must(open("/dev/null", O_RDWR | O_CLOEXEC), "no /dev/null"), SHARE_FD_DISK),
+               "no standard input");
     share_must(mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL), "cannot separate its mounts");
     if (fuse >= 0)
         fuse_device_attach(fuse, mounted, device);
@@ -211,7 +216,8 @@ int share_server_main(int argc, char **argv)
     uint32_t index = 0;
     sigset_t signals;
 
-    if (argc != ARGUMENTS || !slice_u64(slice_str(argv[4]), &run.gib) || !slice_u64(slice_str(argv[6]), &run.placement))
+    if (argc != ARGUMENTS || !slice_u64(slice_str(argv[4]), &run.gib) ||
+        !slice_u64(slice_str(argv[6]), &run.placement))
         return 2;
     run.id = argv[2];
     run.incarnation = argv[3];
@@ -223,13 +229,15 @@ int share_server_main(int argc, char **argv)
     unlink(SHARE_CONTROL_SOCKET);
     detach();
     prctl(PR_SET_NAME, SHARE_SERVER_COMMAND);
-    prctl(PR_SET_IO_FLUSHER, 1, 0, 0, 0); /* Its allocations must not wait for the writeback that it carries. */
+    prctl(PR_SET_IO_FLUSHER, 1, 0, 0,
+          0); /* Its allocations must not wait for the writeback that it carries. */
     share_must(pipe2(mounted, O_CLOEXEC), "no pipe");
 
     kernel_device_drop_old(run.id);
     struct nbd_link link = shake_hands(&run);
     if (!kernel_device_open(&link, run.id, device, &index))
-        fuse = share_must(open("/dev/fuse", O_RDWR | O_CLOEXEC), "the kernel has neither an NBD client nor FUSE");
+        fuse = share_must(open("/dev/fuse", O_RDWR | O_CLOEXEC),
+                          "the kernel has neither an NBD client nor FUSE");
     sigprocmask(SIG_BLOCK, &signals, NULL);
     pid_t keeper = start_keeper(&run, fuse, mounted[1], device);
     close(mounted[1]);

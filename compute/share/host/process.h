@@ -17,7 +17,8 @@
 #include "base/error.h"
 #include "base/text.h"
 
-#define SHARE_LIFE_SOCKET "life"       /* The supervisor's. Nothing is sent: its connections end with the process. */
+#define SHARE_LIFE_SOCKET                                                                                    \
+    "life" /* The supervisor's. Nothing is sent: its connections end with the process. */
 #define SHARE_CONTROL_SOCKET "control" /* The keeper's. It answers once Ganesha serves. */
 #define SHARE_CONFIG_FILE "ganesha.conf"
 #define SHARE_LOG_MARK "share: " /* Begins the line of the log that says why the processes have ended. */

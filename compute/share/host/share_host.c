@@ -48,8 +48,8 @@ struct share {
     pid_t pid;                  /* Of the supervisor. */
     bool has_ended;             /* 'life' has. */
     uint32_t callers;           /* Freezes that wait for the keeper. */
-    int64_t applied; /* The generation that the processes serve; 0: none yet. */
-    uint32_t failures; /* In a row. */
+    int64_t applied;            /* The generation that the processes serve; 0: none yet. */
+    uint32_t failures;          /* In a row. */
     int64_t retry_at;
     struct error fault;
 };
@@ -114,7 +114,8 @@ WAITS static void find_processes(struct share *s)
     if (connect_to(s, SHARE_LIFE_SOCKET, &s->life) != 0)
         return;
     s->has_ended = false;
-    if (!conn_peer_process(s->life, &s->pid, &uid) || task_spawn(task_sched(), &s->watcher, "share.life", watch_life, s))
+    if (!conn_peer_process(s->life, &s->pid, &uid) ||
+        task_spawn(task_sched(), &s->watcher, "share.life", watch_life, s))
         s->life = conn_free(s->life);
 }
 
@@ -154,7 +155,8 @@ static void write_config(void *arg)
     struct text config = {.limit = CONFIG_BYTES_MAX};
 
     ganesha_configure(job->server, &config);
-    job->rc = config.failed ? -ENOMEM : daemon_write(job->share->directory, SHARE_CONFIG_FILE, text_slice(&config));
+    job->rc =
+        config.failed ? -ENOMEM : daemon_write(job->share->directory, SHARE_CONFIG_FILE, text_slice(&config));
     text_done(&config);
 }
 
@@ -163,8 +165,15 @@ static void launch(void *arg)
     struct job *job = arg;
     struct share *s = job->share;
     char gib[32], placement[32], path[PATH_MAX + 8];
-    const char *argv[] = {"ringstack", SHARE_SERVER_COMMAND, s->directory, s->id, job->server->port_id, gib,
-                          job->server->blank ? "blank" : "used", placement, NULL};
+    const char *argv[] = {"ringstack",
+                          SHARE_SERVER_COMMAND,
+                          s->directory,
+                          s->id,
+                          job->server->port_id,
+                          gib,
+                          job->server->blank ? "blank" : "used",
+                          placement,
+                          NULL};
 
     snprintf(gib, sizeof gib, "%lld", (long long)job->server->size);
     snprintf(placement, sizeof placement, "%llu", (unsigned long long)job->server->placement);
@@ -173,7 +182,9 @@ static void launch(void *arg)
     int log = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0600);
     int space = open(job->space, O_RDONLY | O_CLOEXEC);
     const int files[SHARE_FDS] = {job->disk, log, log, SPAWN_NULL, space};
-    job->rc = log < 0 || space < 0 ? -errno : spawn_self_and_wait(&(struct spawn){(char *const *)argv, files, SHARE_FDS});
+    job->rc = log < 0 || space < 0
+                  ? -errno
+                  : spawn_self_and_wait(&(struct spawn){(char *const *)argv, files, SHARE_FDS});
     close(log);
     close(space);
 }
@@ -215,7 +226,8 @@ WAITS static int start_processes(struct job *job, struct error *err)
 }
 
 /* Waits in steps, since the share may be wanted elsewhere meanwhile. -E_CLOSED: the processes have ended. */
-WAITS static int read_answer(const struct share *s, struct conn *conn, int64_t deadline, struct share_answer *ret)
+WAITS static int read_answer(const struct share *s, struct conn *conn, int64_t deadline,
+                             struct share_answer *ret)
 {
     for (size_t size = 0, got = 0; size < sizeof *ret; size += got) {
         int rc = conn_read(conn, (char *)ret + size, sizeof *ret - size, deadline_in(s, 1), &got);
@@ -229,7 +241,8 @@ WAITS static int read_answer(const struct share *s, struct conn *conn, int64_t d
     return 0;
 }
 
-WAITS static int ask_keeper(const struct share *s, struct conn *conn, struct slice request, int64_t seconds, struct share_answer *ret)
+WAITS static int ask_keeper(const struct share *s, struct conn *conn, struct slice request, int64_t seconds,
+                            struct share_answer *ret)
 {
     int64_t deadline = deadline_in(s, seconds);
     int rc = conn_write(conn, &(struct iovec){(void *)request.data, request.size}, 1, deadline);
@@ -282,7 +295,8 @@ WAITS static void note_failure(struct share *s, int rc, const struct error *err)
         env_work(s->host->options.env, WORK_IO, read_complaint, s);
     }
     log_warn("share.stopped", "share=%s why=\"%s\"", s->id, s->fault.text);
-    s->retry_at = env_now(s->host->options.env) + (pause_ms < RETRY_LAST_MS ? pause_ms : RETRY_LAST_MS) * NS_PER_MS;
+    s->retry_at =
+        env_now(s->host->options.env) + (pause_ms < RETRY_LAST_MS ? pause_ms : RETRY_LAST_MS) * NS_PER_MS;
     s->failures++;
 }
 
@@ -295,8 +309,10 @@ WAITS static void serve(struct share *s, struct arena *arena)
     if (job.server == NULL || (is_start && credit_take(&s->host->starts, 1, TASK_FOREVER)))
         return;
     int rc = run_job(&job, write_config);
-    if (rc)
+    if (rc) {
         error_set(&err, rc, "its configuration cannot be written: %s", error_text(rc));
+        stop_processes(s); /* They would go on by rules that have been deleted. */
+    }
     if (rc == 0 && is_start)
         rc = start_processes(&job, &err);
     if (is_start)
@@ -369,7 +385,8 @@ WAITS static int64_t take_step(struct share *s, struct arena *arena)
         s->retry_at = 0;
         stop_processes(s);
     } else if ((s->applied != server_of(s->host, s->id)->generation || s->failures) &&
-               (env_now(env) >= s->retry_at || (s->applied && s->applied != server_of(s->host, s->id)->generation))) {
+               (env_now(env) >= s->retry_at ||
+                (s->applied && s->applied != server_of(s->host, s->id)->generation))) {
         serve(s, arena);
     }
     if (report(s, arena) || (s->life && !is_wanted(s)))
@@ -477,14 +494,16 @@ WAITS static int freeze(struct share_host *host, const Rs__ShareFreeze *request,
     if (s == NULL)
         return error_set(err, -EAGAIN, "the share is not on this host");
     if (s->life == NULL || (request->thaw && conn == NULL))
-        return error_set(err, -ENOENT, request->thaw ? "the share was not frozen" : "the share is not mounted");
+        return error_set(err, -ENOENT,
+                         request->thaw ? "the share was not frozen" : "the share is not mounted");
     s->frozen = NULL;
     if (!request->thaw)
         conn = conn_free(conn); /* Of a proxy that has died. */
     s->callers++;
     int rc = conn ? 0 : connect_to(s, SHARE_CONTROL_SOCKET, &conn);
     if (rc == 0)
-        rc = ask_keeper(s, conn, slice_of(&(char){request->thaw ? SHARE_THAW : SHARE_FREEZE}, 1), SHARE_FREEZE_WAIT_S, &answer);
+        rc = ask_keeper(s, conn, slice_of(&(char){request->thaw ? SHARE_THAW : SHARE_FREEZE}, 1),
+                        SHARE_FREEZE_WAIT_S, &answer);
     s->callers--;
     event_set(&s->news);
     if (rc == 0 && answer.result == SHARE_DONE && !request->thaw && s->frozen == NULL) {
@@ -493,11 +512,13 @@ WAITS static int freeze(struct share_host *host, const Rs__ShareFreeze *request,
     }
     conn_free(conn);
     if (rc)
-        return error_set(err, -E_UNAVAILABLE, request->thaw ? "the share was thawed early" : "the share does not answer");
+        return error_set(err, -E_UNAVAILABLE,
+                         request->thaw ? "the share was thawed early" : "the share does not answer");
     return answer.result == SHARE_DONE ? 0 : error_set(err, -EIO, "%s", answer.why);
 }
 
-WAITS static int answer_freeze(void *ctx, const struct rpc_request *request, struct rpc_message *reply, struct error *err)
+WAITS static int answer_freeze(void *ctx, const struct rpc_request *request, struct rpc_message *reply,
+                               struct error *err)
 {
     struct share_host *host = ctx;
 
@@ -512,12 +533,14 @@ WAITS static int answer_freeze(void *ctx, const struct rpc_request *request, str
 
 static void answer_by(struct rpc *rpc, struct share_host *host)
 {
-    rpc_register(rpc, METHOD_SHARE_FREEZE, "share-freeze", &rs__share_freeze__descriptor, NULL, answer_freeze, host);
+    rpc_register(rpc, METHOD_SHARE_FREEZE, "share-freeze", &rs__share_freeze__descriptor, NULL, answer_freeze,
+                 host);
 }
 
 /* --- Start and end. --- */
 
-int share_host_start(const struct share_host_options *options, struct share_host **ret_host, struct error *err)
+int share_host_start(const struct share_host_options *options, struct share_host **ret_host,
+                     struct error *err)
 {
     struct share_host *host = calloc(1, sizeof *host);
 
@@ -529,7 +552,8 @@ int share_host_start(const struct share_host_options *options, struct share_host
     task_group_init(&host->tasks, options->env->sched);
     credit_init(&host->starts, STARTS_AT_ONCE, SHARES_MAX);
     DIR *directory = opendir(options->directory);
-    for (const struct dirent *entry; directory && (entry = readdir(directory));) /* NOLINT(concurrency-mt-unsafe) */
+    for (const struct dirent *entry;
+         directory && (entry = readdir(directory));) /* NOLINT(concurrency-mt-unsafe) */
         add_share(host, entry->d_name);
     if (directory)
         closedir(directory);

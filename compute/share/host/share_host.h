@@ -23,9 +23,11 @@ struct share_host_options {
 };
 struct share_host;
 /* Borrows everything in the options. */
-int share_host_start(const struct share_host_options *options, struct share_host **ret_host, struct error *err);
+int share_host_start(const struct share_host_options *options, struct share_host **ret_host,
+                     struct error *err);
 /* With 'keep', the shares go on. Accepts NULL; returns NULL. */
 WAITS struct share_host *share_host_stop(struct share_host *host, bool keep);
-uint32_t share_host_count(const struct share_host *host); /* Of the shares that are placed here. Accepts NULL. */
+uint32_t share_host_count(
+    const struct share_host *host); /* Of the shares that are placed here. Accepts NULL. */
 
 #endif

@@ -20,11 +20,12 @@ static json_t *record_json(struct cinder *cinder, const Rs__CinderBackup *b)
                        ? json_sprintf("%s/%s", project.domain_name, project.name)
                        : json_string(known ? project.name : "");
 
-    return json_pack("{s:s, s:s, s:s, s:o, s:s, s:s, s:s, s:I, s:b, s:o, s:s*}", "name", b->name, "description",
-                     b->description, "project_id", b->project_id, "project_name", name, "user_id", b->user_id,
-                     "group_id", b->group_id, "parent_id", b->parent_id, "size", (json_int_t)b->size,
-                     "protection", b->protection, "metadata", rest_pairs_json(b->metadata, b->n_metadata),
-                     "share_network", b->of_share ? b->share_network : NULL);
+    return json_pack("{s:s, s:s, s:s, s:o, s:s, s:s, s:s, s:I, s:b, s:o, s:s*}", "name", b->name,
+                     "description", b->description, "project_id", b->project_id, "project_name", name,
+                     "user_id", b->user_id, "group_id", b->group_id, "parent_id", b->parent_id, "size",
+                     (json_int_t)b->size, "protection", b->protection, "metadata",
+                     rest_pairs_json(b->metadata, b->n_metadata), "share_network",
+                     b->of_share ? b->share_network : NULL);
 }
 
 struct slice backup_describe(struct cinder *cinder, const Rs__CinderBackup *b, const Rs__CinderVolume *v,

@@ -139,7 +139,8 @@ int cinder_volume_dispose(struct cinder *cinder, const Rs__CinderVolume *volume,
 
 static bool type_fits(const Rs__CinderType *type, const Rs__CinderVolume *v)
 {
-    return type && type->for_shares == (v->share != NULL) && cinder_type_encrypts(type) == cinder_volume_encrypted(v);
+    return type && type->for_shares == (v->share != NULL) &&
+           cinder_type_encrypts(type) == cinder_volume_encrypted(v);
 }
 
 /* The disk has its own policy and key, so any type can stand in for a deleted one. */
@@ -162,7 +163,7 @@ struct quota_share {
     const char *type_id;
     bool of_share;
     int snapshots;
-    int64_t gigabytes;
+    int64_t gigabytes, snapshot_gigabytes;
 };
 
 static int restore_snapshots(struct rest_call *call, const Rs__CinderVolume *v, struct quota_share *share)
@@ -178,7 +179,7 @@ static int restore_snapshots(struct rest_call *call, const Rs__CinderVolume *v, 
         if (strcmp(s->project_id, want->from_project) == 0) {
             s->project_id = v->project_id;
             share->snapshots++;
-            share->gigabytes += s->size;
+            share->snapshot_gigabytes += s->size;
         }
         s->type_id = v->type_id;
         s->status = "available";
@@ -217,13 +218,15 @@ static int restore_volume(struct rest_call *call, const char *id, struct quota_s
     v->new_size = 0;
     v->n_attachments = 0;
     v->upload = NULL;
-    if (v->share && strcmp(want->from_project, want->to_project) != 0) /* Its clients were another project's. */
+    if (v->share &&
+        strcmp(want->from_project, want->to_project) != 0) /* Its clients were another project's. */
         cinder_share_begin(call, v, "", v->share->blank);
     v->updated_at = rest_now_us(call);
     txn_require(call->txn, CONTROL_IF_EXISTS, 0, "type/%s", type->id);
     txn_replace(call->txn, record, NULL);
     txn_put(call->txn, &v->base, "volume/%s", id);
-    *ret_share = (struct quota_share){.type_id = v->type_id, .of_share = v->share != NULL, .gigabytes = v->size};
+    *ret_share =
+        (struct quota_share){.type_id = v->type_id, .of_share = v->share != NULL, .gigabytes = v->size};
     return restore_snapshots(call, v, ret_share);
 }
 
@@ -240,8 +243,14 @@ static int claim_shares(struct rest_call *call, const struct quota_share *shares
         volumes++;
         sum.snapshots += shares[i].snapshots;
         sum.gigabytes += shares[i].gigabytes;
+        sum.snapshot_gigabytes += shares[i].snapshot_gigabytes;
+        sum.of_share = shares[i].of_share;
     }
-    return cinder_quota_take(call, call->project, type_id, volumes, sum.snapshots, sum.gigabytes);
+    if (sum.of_share) /* Their snapshots have a quota of their own. */
+        return cinder_share_quota_take(call, call->project, volumes, 0, sum.gigabytes)
+                   ?: cinder_share_quota_take(call, call->project, 0, sum.snapshots, sum.snapshot_gigabytes);
+    return cinder_quota_take(call, call->project, type_id, volumes, sum.snapshots,
+                             sum.gigabytes + sum.snapshot_gigabytes);
 }
 
 static int restore_volumes(struct rest_call *call)

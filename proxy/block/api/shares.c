@@ -46,12 +46,14 @@ int cinder_share_begin(struct rest_call *call, Rs__CinderVolume *volume, const c
 }
 
 /* The call may be the volume service's, as for a restore. */
-int cinder_share_quota_take(struct rest_call *call, const char *project, int shares, int snapshots, int64_t gigabytes)
+int cinder_share_quota_take(struct rest_call *call, const char *project, int shares, int snapshots,
+                            int64_t gigabytes)
 {
     const struct cinder_shares *service = cinder_of(call)->shares;
-    const struct rest_need needs[] = {{"shares", shares},
-                                      {"snapshots", snapshots},
-                                      {shares == 0 && snapshots ? "snapshot_gigabytes" : "gigabytes", gigabytes}};
+    const struct rest_need needs[] = {
+        {"shares", shares},
+        {"snapshots", snapshots},
+        {shares == 0 && snapshots ? "snapshot_gigabytes" : "gigabytes", gigabytes}};
     struct rest *own = call->rest;
 
     if (service == NULL)
@@ -69,8 +71,8 @@ WAITS static int freeze(const struct cinder *cinder, const char *id, bool thaw, 
     return cinder->shares->freeze(cinder->shares->ctx, id, thaw, err);
 }
 
-int cinder_share_snapshot(struct cinder *cinder, const char *id, const struct disk_id *snapshot, bool *ret_frozen,
-                          struct error *err)
+int cinder_share_snapshot(struct cinder *cinder, const char *id, const struct disk_id *snapshot,
+                          bool *ret_frozen, struct error *err)
 {
     struct disk_service *disks = cinder->options.disks;
     const struct disk_id disk = disk_id_of(id);
@@ -79,7 +81,8 @@ int cinder_share_snapshot(struct cinder *cinder, const char *id, const struct di
     bool is_unmounted = freeze_rc == -ENOENT;
 
     if (freeze_rc == 0 || is_unmounted || ret_frozen)
-        rc = disk_snapshot(disks, &disk, snapshot, 1, env_now(cinder->options.env) + SNAPSHOT_S * NS_PER_S, err);
+        rc = disk_snapshot(disks, &disk, snapshot, 1, env_now(cinder->options.env) + SNAPSHOT_S * NS_PER_S,
+                           err);
     if (is_unmounted)
         return rc;
     /* After a failed freeze too: its answer may have been lost. */
@@ -94,6 +97,8 @@ int cinder_share_snapshot(struct cinder *cinder, const char *id, const struct di
     if (ret_frozen)
         return 0;
     /* The next attempt would keep this one. */
-    rc = disk_snapshot_delete(disks, &disk, snapshot, env_now(cinder->options.env) + SNAPSHOT_S * NS_PER_S, err);
-    return rc && rc != -ENOENT ? rc : error_set(err, -E_UNAVAILABLE, "the share was not frozen: %.180s", why.text);
+    rc = disk_snapshot_delete(disks, &disk, snapshot, env_now(cinder->options.env) + SNAPSHOT_S * NS_PER_S,
+                              err);
+    return rc && rc != -ENOENT ? rc
+                               : error_set(err, -E_UNAVAILABLE, "the share was not frozen: %.180s", why.text);
 }

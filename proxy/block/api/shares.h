@@ -13,14 +13,15 @@ struct cinder_shares {
     WAITS void (*ensure_type)(void *ctx); /* Makes the default share type, which a new cloud lacks. */
     void *ctx;
 };
-void cinder_set_shares(struct cinder *cinder, const struct cinder_shares *shares); /* Borrowed until a call with NULL. */
+void cinder_set_shares(struct cinder *cinder,
+                       const struct cinder_shares *shares); /* Borrowed until a call with NULL. */
 
 /* As cinder_find(), which finds no share. The caller has checked that the client is the share's host. */
 WAITS int cinder_find_share(struct cinder *cinder, const char *id, struct nbd_export *ret, struct error *err);
 
 /* Takes a snapshot of a share's disk while its file system is frozen. With 'ret_frozen', a share that cannot be
  * frozen gets a snapshot as after a crash. Without, that is an error. */
-WAITS int cinder_share_snapshot(struct cinder *cinder, const char *id, const struct disk_id *snapshot, bool *ret_frozen,
-                                struct error *err);
+WAITS int cinder_share_snapshot(struct cinder *cinder, const char *id, const struct disk_id *snapshot,
+                                bool *ret_frozen, struct error *err);
 
 #endif

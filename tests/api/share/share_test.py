@@ -94,6 +94,7 @@ class Lab(ShareLab):
     def test_full(self):
         """a full share gives ENOSPC and is read, and takes more once it has grown"""
         share = self.create(share_network_id=self.network['id'])
+        check(share['share_network_id'] == self.network['id'])
         self.allow(share, '10.5.0.0/24')
         check(self.client(share).write('a', 'before') == '')
         free = os.statvfs(files_of(share))
@@ -123,6 +124,18 @@ class Lab(ShareLab):
         self.settle(self.share)
         check(text_of(files_of(self.share) + '/a') == 'hello')
 
+    def test_damage_in_use(self):
+        """damage that the file system finds shows in the status, and the files stay"""
+        device = next(line.split()[0] for line in text_of(f'/proc/{ganesha_of(self.share)}/mounts').splitlines() if ' ext4 ' in line)
+        with open(f'/sys/fs/ext4/{os.path.basename(device)}/trigger_fs_error', 'w') as f:
+            f.write('test')
+        check('recorded damage' in self.settle(self.share, 'error')['fault'] and text_of(files_of(self.share) + '/a') == 'hello')
+        later = self.snapshot(self.share)
+        self.refuses(409, 'latest snapshot', f'shares/{self.share["id"]}/action', body={'revert': {'snapshot_id': self.kept['id']}})
+        self.delete('snapshots', later)
+        self.act(self.share, 'revert', snapshot_id=self.kept['id'])
+        self.settle(self.share)
+
     def test_refusals(self):
         """what is not offered is refused by name, and so is bad input"""
         def create(status, words, **fields):
@@ -140,6 +153,7 @@ class Lab(ShareLab):
         create(400, 'up to 32000 GiB', size=32001)
         create(413, 'gigabytes', size=1000)
         act(400, 'shrink', 'shrink', new_size=1)
+        act(400, 'only to available', 'reset_status', status='available')
         act(400, 'cephx', 'allow_access', access_type='cephx', access_to='a')
         act(400, 'host bits', 'allow_access', access_type='ip', access_to='10.0.0.1/24')
         act(400, 'IP address', 'allow_access', access_type='ip', access_to='*; Squash = None')
