@@ -1,6 +1,7 @@
 #!/usr/bin/env tests/python
 """Goal: a running cloud becomes one of two rooms, health tells the truth about them, and either room can go on.
 Method: one machine is each room, and the second has small drives. tests/long/cluster/two_rooms_test.py has guests."""
+import json
 import os
 
 from testkit.advice import findings, following, names
@@ -70,7 +71,9 @@ def test_space(a, b):
         b.start()
         b.drives.append(b.drive(len(b.drives)))
         mount_drive(b.drives[-1], 400, False)
-        b.command('cluster', 'add-drive', b.drives[-1])
+        added = json.loads(b.command('cluster', 'add-drive', b.drives[-1], '--json').stdout)['drives'][0]['id']
+        until('the drive does not join the rings', lambda: a.command('ring', 'add', added, status=None).returncode == 0, 60)
+        a.command('ring', 'apply')
 
 
 def main():

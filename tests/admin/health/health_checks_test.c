@@ -12,7 +12,6 @@
 #include "cluster/cluster_clock.h"
 #include "cluster/cluster_survey.h"
 #include "cluster/members/cluster_etcd.h"
-#include "cluster/rooms.h"
 #include "proto/identity.pb-c.h"
 #include "proto/survey.pb-c.h"
 #include "proxy/block/api/backups.h"
@@ -798,59 +797,13 @@ static void directory_shrank(struct cloud_model *m)
     }
 }
 
-/* --- Zones. --- */
-
-/* Nodes 1 and 2 are in zone 1, and node 3 is in 'last'. */
-static void place_in_zones(struct cloud_model *m, uint32_t last)
-{
-    for (uint32_t id = 1; id <= m->plan.node_count; id++) {
-        m->node[id].record.region = 1;
-        m->node[id].record.zone = id < 3 ? 1 : last;
-    }
-    for (uint32_t i = 0; i < m->plan.device_count; i++) {
-        m->plan.devices[i].region = 1;
-        m->plan.devices[i].zone = m->node[m->plan.devices[i].node].record.zone;
-    }
-    model_make_rings(m, BUILDER_OVERLOAD_AUTO);
-}
-
-static void zone_needed(struct cloud_model *m)
-{
-    place_in_zones(m, 1);
-    quiet(m);
-    place_in_zones(m, 2);
-    expect(m, "zone_needed WARN", "the loss of zone 1 would stop the cloud");
-}
-
-static const struct ring *ring_of(void *cloud, uint16_t policy)
-{
-    return ((const struct cloud *)cloud)->rings->object[policy];
-}
-
-static void room_out_and_zone_capacity(struct cloud_model *m)
-{
-    struct cloud_rooms *rooms = m->cloud.rooms;
-
-    place_in_zones(m, 2);
-    m->cloud.directory.ring = ring_of;
-    rooms->known.zone[0] = rooms->known.own = 1;
-    rooms->known.zone[1] = 2;
-    rooms->known.silent = true;
-    expect(m, "room_out ERROR, zone_needed WARN", "writes wait");
-    rooms->known.out = 2;
-    rooms->known.out_until = env_now(m->cloud.env) + NS_PER_S;
-    expect(m, "room_out WARN, zone_needed WARN", "zone 2 is out");
-    for (uint16_t drive = 0; drive < 4; drive++)
-        m->cloud.detector->room[drive].blob_bytes = MODEL_DRIVE_BYTES / 2;
-    expect(m, "room_out WARN, zone_needed WARN, zone_capacity WARN", "zone 2 lacks the space");
-}
-
-/* The checks that are left out are in health_faults_test.c. */
+/* The checks that are left out are in health_faults_test.c and health_zones_test.c. */
 static void every_check_has_a_test_above(void **state)
 {
     (void)state;
     for (int check = 0; check < HEALTH_CHECK_COUNT; check++)
-        if (!has_fired[check] && (check < CHECK_DRIVE_ERRORS || check > CHECK_ACTION_NEEDED))
+        if (!has_fired[check] && (check < CHECK_DRIVE_ERRORS || check > CHECK_ACTION_NEEDED) &&
+            check != CHECK_ROOM_OUT && check != CHECK_ZONE_NEEDED && check != CHECK_ZONE_CAPACITY)
             fail_msg("no test makes %s fire", health_check_names[check]);
 }
 
@@ -914,8 +867,6 @@ int main(void)
         ON_THREE_MACHINES(policy_file),
         ON_THREE_MACHINES(directory_down),
         ON_THREE_MACHINES(directory_shrank),
-        ON_THREE_MACHINES(zone_needed),
-        ON_THREE_MACHINES(room_out_and_zone_capacity),
         cmocka_unit_test(every_check_has_a_test_above),
     };
 
