@@ -69,6 +69,7 @@ def test_space(a, b):
         check(advice.found['zone_capacity']['subject'] == 'zone 1/2', advice.found)
         check(client.call('DELETE', '/c/filler')[0] == 204)
         b.start()
+        until('the room is not back', lambda: {'room_out', 'control_store_down', 'starting'}.isdisjoint(names(commands_of(b))))
         b.drives.append(b.drive(len(b.drives)))
         mount_drive(b.drives[-1], 400, False)
         added = json.loads(b.command('cluster', 'add-drive', b.drives[-1], '--json').stdout)['drives'][0]['id']

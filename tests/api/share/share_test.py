@@ -142,7 +142,7 @@ class Lab(ShareLab):
             self.refuses(status, words, 'shares', body={'share': {'share_proto': 'NFS', 'size': 1,
                                                                   'share_network_id': self.network['id'], **fields}})
 
-        def act(status, words, action, **fields):
+        def act(status, words, action, /, **fields):
             self.refuses(status, words, f'shares/{self.share["id"]}/action', body={action: fields})
         create(400, 'CIFS', share_proto='CIFS')
         create(400, 'is_public', is_public=True)
