@@ -575,11 +575,12 @@ struct share_host *share_host_stop(struct share_host *host, bool keep)
     for (const struct share *s = host->shares; s && !keep; s = s->next) /* All at once. */
         if (s->life && !conn_peer_closed(s->life))
             kill(s->pid, SIGTERM);
-    while (host->shares) {
+    for (struct share *s = host->shares, *next; s; s = next) {
+        next = s->next;
         if (!keep)
-            stop_processes(host->shares);
-        forget_processes(host->shares);
-        share_free(host->shares);
+            stop_processes(s);
+        forget_processes(s);
+        share_free(s);
     }
     free(host);
     return NULL;

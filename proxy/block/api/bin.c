@@ -163,7 +163,7 @@ struct quota_share {
     const char *type_id;
     bool of_share;
     int snapshots;
-    int64_t gigabytes, snapshot_gigabytes;
+    int64_t gigabytes;
 };
 
 static int restore_snapshots(struct rest_call *call, const Rs__CinderVolume *v, struct quota_share *share)
@@ -179,7 +179,7 @@ static int restore_snapshots(struct rest_call *call, const Rs__CinderVolume *v, 
         if (strcmp(s->project_id, want->from_project) == 0) {
             s->project_id = v->project_id;
             share->snapshots++;
-            share->snapshot_gigabytes += s->size;
+            share->gigabytes += s->size;
         }
         s->type_id = v->type_id;
         s->status = "available";
@@ -243,14 +243,8 @@ static int claim_shares(struct rest_call *call, const struct quota_share *shares
         volumes++;
         sum.snapshots += shares[i].snapshots;
         sum.gigabytes += shares[i].gigabytes;
-        sum.snapshot_gigabytes += shares[i].snapshot_gigabytes;
-        sum.of_share = shares[i].of_share;
     }
-    if (sum.of_share) /* Their snapshots have a quota of their own. */
-        return cinder_share_quota_take(call, call->project, volumes, 0, sum.gigabytes)
-                   ?: cinder_share_quota_take(call, call->project, 0, sum.snapshots, sum.snapshot_gigabytes);
-    return cinder_quota_take(call, call->project, type_id, volumes, sum.snapshots,
-                             sum.gigabytes + sum.snapshot_gigabytes);
+    return cinder_quota_take(call, call->project, type_id, volumes, sum.snapshots, sum.gigabytes);
 }
 
 static int restore_volumes(struct rest_call *call)
