@@ -166,11 +166,13 @@ Rs__NeutronPort *share_port_make(struct rest_call *call, const Rs__CinderVolume 
         return NULL;
     const Rs__NeutronNetwork *network = NETWORK_OF(record);
     struct ip_want ip = {0};
+    bool is_named = true;
     if (is_free(call->mirror, network->id, share->address))
         ip.ip = share->address;
     else if (has_subnet(call->mirror, network->id, share->subnet_id))
         ip.subnet_id = share->subnet_id;
-    bool is_named = ip.ip || ip.subnet_id;
+    else
+        is_named = false;
     Rs__NeutronPort *port =
         port_make(call, &(struct port_want){.network_id = network->id,
                                             .project = v->project_id,

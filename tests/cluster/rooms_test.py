@@ -29,7 +29,9 @@ def test_conversion(rack):
     a, b = rack.machines
     a.command('cluster', 'set-zone', 2, b.node)
     with following(commands_of(a), zone_needed='ringstack cluster two-rooms') as advice:
-        check({f['subject'] for f in findings(commands_of(a)) if f['name'] == 'zone_needed'} == {'zone 1/1', 'zone 1/2'})
+        check(
+            {f['subject'] for f in findings(commands_of(a)) if f['name'] == 'zone_needed'} == {'zone 1/1', 'zone 1/2'}
+        )
         add_witness(rack, 3)
         check('all data of policy replicated-3 moves to replicated-4' in advice.run())
         a.command('cluster', 'two-rooms', '--yes')
@@ -43,8 +45,12 @@ def test_witness(rack):
     a, _, witness = rack.machines
     check(a.status()['devices'][-1]['blob_bytes'] == 0)
     check(os.path.exists(a.data + '/tls/ca-key.pem') and not os.path.exists(witness.data + '/tls/ca-key.pem'))
-    check('witness' in witness.command('cluster', 'set-roles', 'storage', 'proxy', '--config', witness.dir + '/conf',
-                                       status=1).stderr)
+    check(
+        'witness'
+        in witness.command(
+            'cluster', 'set-roles', 'storage', 'proxy', '--config', witness.dir + '/conf', status=1
+        ).stderr
+    )
     other = new_machine(4)
     check('node 3 is the witness' in join(rack, other, '--witness', status=1).stderr)
     check('give --zone 1 or --zone 2' in join(rack, other, '--drive', other.drives[0], status=1).stderr)
@@ -69,11 +75,18 @@ def test_space(a, b):
         check(advice.found['zone_capacity']['subject'] == 'zone 1/2', advice.found)
         check(client.call('DELETE', '/c/filler')[0] == 204)
         b.start()
-        until('the room is not back', lambda: {'room_out', 'control_store_down', 'starting'}.isdisjoint(names(commands_of(b))))
+        until(
+            'the room is not back',
+            lambda: {'room_out', 'control_store_down', 'starting'}.isdisjoint(names(commands_of(b))),
+        )
         b.drives.append(b.drive(len(b.drives)))
         mount_drive(b.drives[-1], 400, False)
         added = json.loads(b.command('cluster', 'add-drive', b.drives[-1], '--json').stdout)['drives'][0]['id']
-        until('the drive does not join the rings', lambda: a.command('ring', 'add', added, status=None).returncode == 0, 60)
+        until(
+            'the drive does not join the rings',
+            lambda: a.command('ring', 'add', added, status=None).returncode == 0,
+            60,
+        )
         a.command('ring', 'apply')
 
 
@@ -83,7 +96,9 @@ def main():
         report.skip('two rooms', 'needs ' + missing())
         report.exit()
     enclose()
-    with Rack(machines=2, policies='replicated-3', drive_mib=[400, SMALL_DRIVE_MIB], logs='rooms', report=report) as rack:
+    with Rack(
+        machines=2, policies='replicated-3', drive_mib=[400, SMALL_DRIVE_MIB], logs='rooms', report=report
+    ) as rack:
         a, b = rack.machines
         until('the version is stored', lambda: all(m.status()['version'] == '0.6' for m in rack.machines))
         with report.test('the conversion says what it needs, and changes nothing without it'):

@@ -153,7 +153,8 @@ def shares(site):
     browser.sees(share['mount_command'])
 
     def rules():
-        return [(r['access_to'], r['access_level']) for r in site.api.get('share', '/share-access-rules?share_id=' + share['id'])['access_list']]
+        listed = site.api.get('share', '/share-access-rules?share_id=' + share['id'])['access_list']
+        return [(rule['access_to'], rule['access_level']) for rule in listed]
     create(browser, '@shares.allow', clients=' 10.0.0.0/24 ', level='Read only')
     check(rules() == [('10.0.0.0/24', 'ro')])
     browser.audit('shares')

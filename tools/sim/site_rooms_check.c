@@ -91,7 +91,7 @@ WAITS static int count_copies(struct cloud *cloud, void *arg)
     census->has_blob = rc == 0 && object.value->n_extents;
     for (uint32_t id = SITE_FIRST; census->has_blob && id <= site->shape.nodes; id++)
         for (uint32_t drive = 0; drive < site->shape.drives[id]; drive++)
-            for (uint8_t fragment = 0; fragment < ROOMS * COPIES_IN_A_ROOM; fragment++)
+            for (uint8_t fragment = 0; fragment < (uint8_t)(ROOMS * COPIES_IN_A_ROOM); fragment++)
                 census->copies[place_of(site, id)] +=
                     holds_copy(&site->node[id], drive, object.value->extents[0], fragment);
     arena_done(&arena);

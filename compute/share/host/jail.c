@@ -119,7 +119,7 @@ static void set_limit(int resource, rlim_t most)
 void jail_exec_ganesha(int log)
 {
     static const char *const arguments[] = {
-        GANESHA, "-F", "-L", "STDERR", "-f", "/etc/" SHARE_CONFIG_FILE, "-p", "/run/ganesha.pid", NULL};
+        GANESHA, "-F", "-L", "STDERR", "-f", ("/etc/" SHARE_CONFIG_FILE), "-p", "/run/ganesha.pid", NULL};
     static const char *const environment[] = {"LC_ALL=C", "MALLOC_ARENA_MAX=2", NULL};
     sigset_t none;
 

@@ -33,7 +33,10 @@ class Lab(ShareLab):
         made = json.loads(self.openstack('create NFS 1 --name first -f json'))
         self.share = self.settle(made)
         address = self.addresses(made)[0]
-        check(address.startswith('10.5.0.') and self.share['mount_command'] == f'mount -t nfs4 {address}:/ /mnt', self.share)
+        check(
+            address.startswith('10.5.0.') and self.share['mount_command'] == f'mount -t nfs4 {address}:/ /mnt',
+            self.share,
+        )
         check('NFS4ERR_ACCESS' in self.client(made).write('a', 'hello'))
 
     def test_rules(self):
@@ -54,7 +57,9 @@ class Lab(ShareLab):
     def test_office(self):
         """a floating IP leads to the share, and its security groups govern"""
         port = self.share['port_id']
-        floating = self.neutron.create('floatingip', floating_network_id=self.public, port_id=port)['floating_ip_address']
+        floating = self.neutron.create('floatingip', floating_network_id=self.public, port_id=port)[
+            'floating_ip_address'
+        ]
         check(self.addresses(self.share)[1:] == [floating])
         self.allow(self.share, '192.0.2.254', 'ro')
         until('the office does not reach it', lambda: Nfs(floating).read('a', 3) == 'hello', 30)
@@ -72,7 +77,11 @@ class Lab(ShareLab):
         kinds = {line.split()[2] for line in text_of(f'/proc/{pid}/mounts').splitlines()}
         check(kinds == {'tmpfs', 'ext4', 'overlay', 'proc'}, kinds)
         addresses = run('nsenter', '-n', '-t', str(pid), 'ip', '-4', '-brief', 'address').stdout
-        check({word for word in addresses.split() if '/' in word} <= {'127.0.0.1/8', self.addresses(self.share)[0] + '/24'}, addresses)
+        check(
+            {word for word in addresses.split() if '/' in word}
+            <= {'127.0.0.1/8', self.addresses(self.share)[0] + '/24'},
+            addresses,
+        )
         check('OFD locks' not in text_of(f'{self.host_of(self.share).data}/shares/{self.share["id"]}/ganesha.log'))
 
     def test_snapshot(self):
@@ -89,7 +98,9 @@ class Lab(ShareLab):
         before = self.addresses(self.share)
         self.act(self.share, 'revert', snapshot_id=self.kept['id'])
         self.settle(self.share)
-        check(sorted(os.listdir(files_of(self.share))) == ['a', 'b', 'unsynced'] and self.addresses(self.share) == before)
+        check(
+            sorted(os.listdir(files_of(self.share))) == ['a', 'b', 'unsynced'] and self.addresses(self.share) == before
+        )
 
     def test_full(self):
         """a full share gives ENOSPC and is read, and takes more once it has grown"""
@@ -119,31 +130,51 @@ class Lab(ShareLab):
         os.rename(files, files + '.lost')
         os.kill(pid, signal.SIGKILL)
         check('lost the directory' in self.settle(self.share, 'error')['fault'])
-        check('lost the directory' in self.ok('messages?resource_id=' + self.share['id'])['messages'][0]['user_message'])
+        check(
+            'lost the directory' in self.ok('messages?resource_id=' + self.share['id'])['messages'][0]['user_message']
+        )
         self.act(self.share, 'revert', snapshot_id=self.kept['id'])
         self.settle(self.share)
         check(text_of(files_of(self.share) + '/a') == 'hello')
 
     def test_damage_in_use(self):
         """damage that the file system finds shows in the status, and the files stay"""
-        device = next(line.split()[0] for line in text_of(f'/proc/{ganesha_of(self.share)}/mounts').splitlines() if ' ext4 ' in line)
+        device = next(
+            line.split()[0]
+            for line in text_of(f'/proc/{ganesha_of(self.share)}/mounts').splitlines()
+            if ' ext4 ' in line
+        )
         with open(f'/sys/fs/ext4/{os.path.basename(device)}/trigger_fs_error', 'w') as f:
             f.write('test')
-        check('recorded damage' in self.settle(self.share, 'error')['fault'] and text_of(files_of(self.share) + '/a') == 'hello')
+        check(
+            'recorded damage' in self.settle(self.share, 'error')['fault']
+            and text_of(files_of(self.share) + '/a') == 'hello'
+        )
         later = self.snapshot(self.share)
-        self.refuses(409, 'latest snapshot', f'shares/{self.share["id"]}/action', body={'revert': {'snapshot_id': self.kept['id']}})
+        self.refuses(
+            409,
+            'latest snapshot',
+            f'shares/{self.share["id"]}/action',
+            body={'revert': {'snapshot_id': self.kept['id']}},
+        )
         self.delete('snapshots', later)
         self.act(self.share, 'revert', snapshot_id=self.kept['id'])
         self.settle(self.share)
 
     def test_refusals(self):
         """what is not offered is refused by name, and so is bad input"""
+
         def create(status, words, **fields):
-            self.refuses(status, words, 'shares', body={'share': {'share_proto': 'NFS', 'size': 1,
-                                                                  'share_network_id': self.network['id'], **fields}})
+            self.refuses(
+                status,
+                words,
+                'shares',
+                body={'share': {'share_proto': 'NFS', 'size': 1, 'share_network_id': self.network['id'], **fields}},
+            )
 
         def act(status, words, action, /, **fields):
             self.refuses(status, words, f'shares/{self.share["id"]}/action', body={action: fields})
+
         create(400, 'CIFS', share_proto='CIFS')
         create(400, 'is_public', is_public=True)
         create(400, 'share_group_id', share_group_id='x')
@@ -173,7 +204,9 @@ class Lab(ShareLab):
             share, words = self.create(share_type=kind, share_network_id=named), os.urandom(20).hex()
             self.allow(share, '10.5.0.0/24')
             check(self.client(share).write('a', words) == '' and self.client(share).read('a') == words)
-            found[share['encrypted']] = run('grep', '-rqF', words, *(f'{self.site.dir}/drive{i}' for i in range(3))).returncode == 0
+            found[share['encrypted']] = (
+                run('grep', '-rqF', words, *(f'{self.site.dir}/drive{i}' for i in range(3))).returncode == 0
+            )
             self.refuses(409, 'still has shares', 'share-networks/' + named, 'DELETE')
             self.delete('shares', share)
         check(found == {False: True, True: False}, found)

@@ -195,7 +195,8 @@ def each(value, count):
 class Rack:
     """`with Rack() as rack:` forms the cluster, and waits until all drives are in service.
 
-    'drives', 'drive_mib', 'program', 'roles' and 'settings' (keys of [self]) are for all machines, or lists with an entry for each.
+    'drives', 'drive_mib', 'program', 'roles' and 'settings' (keys of [self]) are for all machines,
+    or lists with an entry for each.
     'init' has more options of `cluster init`. fail_reads() needs uring=False. Clocks can be shifted before the `with`.
     'classes' has the class of each machine's first drive, second drive, and so on.
     The machines' logs are kept if the `with` ends in an exception, or if a case of 'report' has failed."""

@@ -8,7 +8,7 @@ from testkit.hosts import BASE, DRIVE_MIB, address
 from testkit.rack import RackMachine
 
 MIB = 1 << 20
-SERVICE_S = 30   # As the manual promises it.
+SERVICE_S = 30  # As the manual promises it.
 stored = {}
 
 
@@ -30,14 +30,30 @@ def check_stored(machine):
 
 
 def await_tolerance(machine, how='tolerated'):
-    until_seen('the loss of a room is not tolerated', machine.health, lambda report: report.get('room_loss') == how, 150,
-               pause=0.5)
+    until_seen(
+        'the loss of a room is not tolerated',
+        machine.health,
+        lambda report: report.get('room_loss') == how,
+        150,
+        pause=0.5,
+    )
 
 
 def join(rack, machine, *options, status=0):
     token = json.loads(rack.machines[0].command('cluster', 'token', '--json').stdout)['token']
-    return machine.command('cluster', 'join', token, '--config', machine.dir + '/conf', '--port-base', BASE,
-                           '--address', address(machine.node) + ':6200', *options, status=status)
+    return machine.command(
+        'cluster',
+        'join',
+        token,
+        '--config',
+        machine.dir + '/conf',
+        '--port-base',
+        BASE,
+        '--address',
+        address(machine.node) + ':6200',
+        *options,
+        status=status
+    )
 
 
 def new_machine(node, drives=1):

@@ -30,7 +30,9 @@ class Manila:
     def __call__(self, path, method='GET', body=None, version='2.72'):
         """The answer; of a refusal, its status."""
         try:
-            with request(f'{self.root}/{path}', method, body, self.token, {'X-OpenStack-Manila-API-Version': version}) as answer:
+            with request(
+                f'{self.root}/{path}', method, body, self.token, {'X-OpenStack-Manila-API-Version': version}
+            ) as answer:
                 return json.loads(answer.read() or 'null')
         except urllib.error.HTTPError as error:
             self.refusal = error.read().decode()
@@ -48,8 +50,12 @@ class Manila:
         return self.ok('shares/' + share['id'])['share']
 
     def settle(self, share, status='available', seconds=60):
-        return until_seen('the share is not ' + status, lambda: self.show(share),
-                          lambda now: (now['status'], now['access_rules_status']) == (status, 'active'), seconds)
+        return until_seen(
+            'the share is not ' + status,
+            lambda: self.show(share),
+            lambda now: (now['status'], now['access_rules_status']) == (status, 'active'),
+            seconds,
+        )
 
     def create(self, **fields):
         return self.settle(self.ok('shares', 'POST', {'share': {'share_proto': 'NFS', 'size': 1, **fields}})['share'])
@@ -67,15 +73,23 @@ class Manila:
         self.settle(share)
 
     def snapshot(self, share, **fields):
-        path = 'snapshots/' + self.ok('snapshots', 'POST', {'snapshot': {'share_id': share['id'], **fields}})['snapshot']['id']
-        return until_seen('no snapshot', lambda: self.ok(path)['snapshot'], lambda now: now['status'] == 'available', 60)
+        path = (
+            'snapshots/'
+            + self.ok('snapshots', 'POST', {'snapshot': {'share_id': share['id'], **fields}})['snapshot']['id']
+        )
+        return until_seen(
+            'no snapshot', lambda: self.ok(path)['snapshot'], lambda now: now['status'] == 'available', 60
+        )
 
     def delete(self, kind, thing):
         self.ok(f'{kind}/{thing["id"]}', 'DELETE')
         until(f'one of the {kind} stays', lambda: self(f'{kind}/{thing["id"]}') == 404, 60)
 
     def addresses(self, share):
-        return [place['path'].removesuffix(':/') for place in self.ok(f'shares/{share["id"]}/export_locations')['export_locations']]
+        return [
+            place['path'].removesuffix(':/')
+            for place in self.ok(f'shares/{share["id"]}/export_locations')['export_locations']
+        ]
 
 
 class Nfs:
@@ -85,7 +99,16 @@ class Nfs:
         self.address, self.inside = address, ['ip', 'netns', 'exec', guest.name] if guest else []
 
     def call(self, program, *words, name, seconds):
-        return run(*self.inside, 'timeout', '-s', 'KILL', str(seconds), program, *words, f'nfs://{self.address}//{name}?version=4')
+        return run(
+            *self.inside,
+            'timeout',
+            '-s',
+            'KILL',
+            str(seconds),
+            program,
+            *words,
+            f'nfs://{self.address}//{name}?version=4',
+        )
 
     def read(self, name, seconds=30):
         """None: it is refused, or missing."""
@@ -128,8 +151,13 @@ class ShareLab(Manila):
         site.callback(end_shares_below, site.dir)
         self.site, self.machines = site, [NetworkHost(site, 1), NetworkHost(site, 2)]
         first, second = self.machines
-        self.formed = first.form('init', '--roles', 'control,proxy,storage,compute', *EXTERNAL,
-                                 *(f'--drive={site.dir}/drive{i}' for i in range(3)))
+        self.formed = first.form(
+            'init',
+            '--roles',
+            'control,proxy,storage,compute',
+            *EXTERNAL,
+            *(f'--drive={site.dir}/drive{i}' for i in range(3)),
+        )
         first.start()
         second.form('join', self.formed['token'], '--roles', 'compute')
         second.start()
@@ -151,7 +179,13 @@ class ShareLab(Manila):
     def print_logs(self):
         for machine in self.machines:
             print(*('# ' + line for line in machine.logged('warn')[-10:]), sep='')
-            print(*('# ' + line for line in run('sh', '-c', 'tail -n 15 "$0"/shares/*/*log', machine.data).stdout.splitlines(True)), sep='')
+            print(
+                *(
+                    '# ' + line
+                    for line in run('sh', '-c', 'tail -n 15 "$0"/shares/*/*log', machine.data).stdout.splitlines(True)
+                ),
+                sep='',
+            )
 
 
 def supervisor_of(machine, share):
@@ -166,10 +200,12 @@ def start_plain_ganesha(site, space):
     os.mkdir(top + '/files')
     os.chmod(top + '/files', 0o777)
     with open(top + '/conf', 'w') as config:
-        config.write(f'''NFS_CORE_PARAM {{ Protocols = 4; Enable_NLM = false; Enable_RQUOTA = false; }}
+        config.write(
+            f'''NFS_CORE_PARAM {{ Protocols = 4; Enable_NLM = false; Enable_RQUOTA = false; }}
             NFSv4 {{ Lease_Lifetime = 16; Graceless = true; RecoveryRoot = "{top}"; }}
             EXPORT {{ Export_Id = 1; Path = "{top}/files"; Pseudo = /; Protocols = 4; SecType = sys; Access_Type = RW;
-                      Squash = No_Root_Squash; FSAL {{ Name = VFS; }} }}''')
+                      Squash = No_Root_Squash; FSAL {{ Name = VFS; }} }}'''
+        )
     open(top + '/log', 'w').close()
     words = ['ganesha.nfsd', '-F', '-f', top + '/conf', '-L', top + '/log', '-p', top + '/pid']
     ganesha = site.enter_context(subprocess.Popen(['ip', 'netns', 'exec', space, *words], start_new_session=True))

@@ -41,7 +41,7 @@ def test_classes(rack):
 
 def test_silent_member(rack):
     a, witness = rack.machines[0], rack.machines[4]
-    member, = (pid for pid in witness.pids() if Path(f'/proc/{pid}/comm').read_text() == 'etcd\n')
+    (member,) = (pid for pid in witness.pids() if Path(f'/proc/{pid}/comm').read_text() == 'etcd\n')
     os.kill(member, signal.SIGSTOP)
     until_seen('health tolerates the loss of a room', a.health, lambda report: 'room_loss' not in report, 30)
     os.kill(member, signal.SIGCONT)
@@ -62,7 +62,11 @@ def test_cut(rack):
 
 def replace(rack, dead, node, *options, status=0):
     machine = new_machine(node, 2)
-    drives = [word for path, kind in zip(machine.drives, rack.classes) for word in ('--drive', path, f'--drive-class={path}={kind}')]
+    drives = [
+        word
+        for path, kind in zip(machine.drives, rack.classes)
+        for word in ('--drive', path, f'--drive-class={path}={kind}')
+    ]
     done = join(rack, machine, '--replace', dead.node, *drives, *options, status=status)
     if status:
         return done.stderr
@@ -81,9 +85,23 @@ def test_replacement(rack):
     first = replace(rack, c, 7, '--roles', 'storage proxy')
     replace(rack, d, 8)
     token = json.loads(a.command('cluster', 'token', '--json').stdout)['token']
-    until('the first replacement is a control node', lambda: first.command(
-        'cluster', 'set-roles', 'control', 'storage', 'proxy', '--token', token, '--config', first.dir + '/conf',
-        status=None).returncode == 0, pause=2)
+    until(
+        'the first replacement is a control node',
+        lambda: first.command(
+            'cluster',
+            'set-roles',
+            'control',
+            'storage',
+            'proxy',
+            '--token',
+            token,
+            '--config',
+            first.dir + '/conf',
+            status=None,
+        ).returncode
+        == 0,
+        pause=2,
+    )
     first.process.stop()
     first.start()
     await_tolerance(a)
@@ -96,8 +114,9 @@ def test_replacement(rack):
 def main():
     report = Report()
     enclose()
-    with Rack(machines=4, policies='replicated-3 ec-2-1', classes=('ssd', 'hdd'), logs='room-care',
-              report=report) as rack:
+    with Rack(
+        machines=4, policies='replicated-3 ec-2-1', classes=('ssd', 'hdd'), logs='room-care', report=report
+    ) as rack:
         until('the version is stored', lambda: all(m.status()['version'] == '0.6' for m in rack.machines))
         with report.test('the conversion keeps drive classes, and health names a policy that was kept', essential=True):
             test_classes(rack)

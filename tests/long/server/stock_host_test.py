@@ -64,7 +64,8 @@ class Drill:
 
     def debian_daemons(self) -> None:
         """Debian's own etcd, HAProxy, Ganesha and strongSwan are stopped and disabled"""
-        states = self.host.run('systemctl show --value -p ActiveState -p UnitFileState etcd haproxy strongswan nfs-ganesha')
+        states = self.host.run('systemctl show --value -p ActiveState -p UnitFileState '
+                               'etcd haproxy strongswan nfs-ganesha')
         check(states.split() == ['inactive', 'disabled'] * 4, states)
 
     def await_starts(self, count: int) -> None:
