@@ -7,6 +7,7 @@ import contextlib
 import os
 import re
 import signal
+import subprocess
 import socket
 from pathlib import Path
 
@@ -179,7 +180,11 @@ def test_old_mount(drill):
         drill.clients.each('resume')
         drill.clients.go_on('its idle host was cut off')
     other = drill.host()
-    drill.home.command('drain', other.name)
+
+    def is_drained():
+        with contextlib.suppress(subprocess.CalledProcessError):  # Until the old host takes shares again.
+            return drill.home.command('drain', other.name)
+    until('the drain fails', is_drained, RETURN_S, pause=1)
     drill.await_move(other)
     os.kill(supervisor, signal.SIGCONT)
     drill.clients.go_on('its return to the old mount')
