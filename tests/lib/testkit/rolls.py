@@ -30,7 +30,8 @@ class Roll:
             (self.dir / f'status-{node}').write_text(str(status))
         with open(self.dir / 'output', 'w') as output:
             self.process = subprocess.Popen(
-                [*start, 'cluster', 'roll', '--data', data, *map(str, options), '--', script, *words],
+                ['env', '--default-signal=INT',  # A shell's background job ignores it.
+                 *start, 'cluster', 'roll', '--data', data, *map(str, options), '--', script, *words],
                 stdin=subprocess.DEVNULL, stdout=output, stderr=output)
 
     def output(self):
