@@ -55,7 +55,7 @@ with Cloud('--no-compute') as cloud:
         check(counts['admin'] == {}, counts)
     with report.test('usage: the table has a row for each project, and the total'):
         rows = {line.split()[-1]: line.split()[:-1] for line in usage(cloud).splitlines()}
-        check(rows['Default/demo'] == rows['total'] == '3 0.00 1 7.00 1 0.00 0 0 0.00 0.00 1'.split(), rows)
+        check(rows['Default/demo'] == rows['total'] == '3 0.00 1 7.00 0 0.00 1 0.00 0 0 0.00 0.00 1'.split(), rows)
     with report.test('usage: the admin API gives the same, to administrators only'):
         admin, member = Api(cloud, rank=11), Api(cloud, 'demo', password, rank=11)
         check(by_name(admin.ok(200, 'GET', '/api/cluster/usage')) == projects)
