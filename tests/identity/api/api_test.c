@@ -402,12 +402,12 @@ static void login__a_void_token_is_not_found(struct ks *f)
 static void catalog__lists_only_what_exists(struct ks *f)
 {
     struct ks_answer a = ks_as(f, f->token, "GET", "/v3/auth/catalog", NULL);
-    assert_int_equal(json_array_size(ks_at(a.json, "catalog")), 11);
+    assert_int_equal(json_array_size(ks_at(a.json, "catalog")), 13);
     assert_string_equal(ks_text(a.json, "catalog.2.type"), "s3");
     assert_string_equal(ks_text(a.json, "catalog.2.endpoints.0.url"), "http://127.0.0.1:8080");
     json_decref(a.json);
     a = ks_as(f, f->token, "GET", "/v3/endpoints?interface=public", NULL);
-    assert_int_equal(json_array_size(ks_at(a.json, "endpoints")), 11);
+    assert_int_equal(json_array_size(ks_at(a.json, "endpoints")), 13);
     const char *path = arena_printf(&f->arena, "/v3/endpoints/%s", ks_text(a.json, "endpoints.0.id"));
     json_decref(a.json);
     assert_int_equal(ks_status(f, f->token, "GET", path, NULL), 200);
