@@ -63,6 +63,7 @@ static inline void judge(struct cloud_model *m, const struct health_facts *facts
     json_decref(facts->orphans);
     json_decref(facts->policy_keys);
     json_decref(facts->uncompared);
+    json_decref(facts->shares);
 }
 
 #define FACTS(...) (&(struct health_facts){__VA_ARGS__})
