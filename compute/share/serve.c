@@ -3,13 +3,18 @@
  * They are in different mirrors. So each step changes one of them, on the condition that the other is unchanged:
  *
  *     'served' is set -> port and ShareServer are made -> the host reports -> the volume shows the result
- *     a job needs the disk -> 'stopped' -> the placer takes the host away -> 'served' is cleared -> the job runs
+ *     a job needs the disk -> 'stopped' -> the placer takes the host away -> the disk is closed ->
+ *         'served' is cleared -> the job runs
  *
  * Every proxy runs this agent, so that no share waits for a dead proxy's lock. */
 #include "base/log_event.h"
 #include "compute/network/ipam.h"
 #include "compute/share/private.h"
 #include "proto/cinder.pb-c.h"
+#include "proxy/block/api/private.h"
+#include "proxy/block/disk/reclaim.h"
+
+enum { CLOSED_CHECK_S = 5 };
 
 struct pair {
     struct manila *manila;
@@ -268,6 +273,24 @@ static bool wants(void *manila, const struct mirror_record *record)
     return is_due;
 }
 
+static bool ends_serving(const struct pair *p)
+{
+    const Rs__CinderVolume *next = draft_volume(p);
+
+    return next && p->volume->share->served && !next->share->served;
+}
+
+/* A job that finds the disk open gives up, and leaves the share available as if it had been done. A dead host does not
+ * end its connection, so every proxy ends its own. False: the disk is still open. Other errors are left to the job. */
+WAITS static bool close_disk(const struct manila *manila, const char *id)
+{
+    const struct disk_id disk = disk_id_of(id);
+    int64_t deadline = env_now(manila->rest.env) + CLOSED_CHECK_S * NS_PER_S;
+
+    cinder_reconnect(manila->cinder, id);
+    return disk_check_closed(manila->cinder->options.disks, &disk, deadline, &(struct error){0}) != -EBUSY;
+}
+
 WAITS static int take_step(struct manila *manila, const char *key, struct arena *arena, struct error *err)
 {
     struct mirror *volumes = volumes_of(manila);
@@ -277,6 +300,16 @@ WAITS static int take_step(struct manila *manila, const char *key, struct arena 
     if (record == NULL || !wants(manila, record))
         return 0;
     struct pair p = pair_of(manila, record, arena);
+    if (ends_serving(&p)) {
+        uint64_t revision = record->mod_revision;
+
+        if (!close_disk(manila, key + strlen("volume/")))
+            return -EAGAIN;
+        record = mirror_find(volumes, kind, key);
+        if (record == NULL || record->mod_revision != revision)
+            return record ? -E_CONDITION : 0;
+        p = pair_of(manila, record, arena);
+    }
     if (is_volume_due(&p)) /* First, so that a deleted share remembers its port. */
         return change_volume(&p, NULL);
     const char *project = arena_str(arena, slice_str(p.volume->project_id));
