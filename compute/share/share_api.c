@@ -225,6 +225,9 @@ WAITS static int reset_status(struct rest_call *call)
 
     if (share == NULL)
         return call->status;
+    if (share_text_is(share->status, "available") && share->share->fault[0])
+        return rest_fail(call, 400, "The status of share %s cannot be reset. It ends with this fault: %s",
+                         share->id, share->share->fault);
     if (!share_text_is(rest_text(call, "status"), "available") || share->share->served_size == 0 ||
         !rest_is_word("error error_extending", slice_str(share->status)))
         return rest_fail(

@@ -56,6 +56,14 @@ static int show(struct rest_call *call)
     return answer_snapshot(call, record ? SNAPSHOT_OF(record) : NULL);
 }
 
+/* No snapshot can be mounted, but the client asks for its locations whenever it shows one. */
+static int list_locations(struct rest_call *call)
+{
+    if (rest_find(call, SNAPSHOT, call->param[0], "Snapshot") == NULL)
+        return call->status;
+    return rest_answer_one(call, "share_snapshot_export_locations", json_array());
+}
+
 WAITS static int create(struct rest_call *call)
 {
     const struct mirror_record *record = rest_find(call, VOLUME, rest_text(call, "share_id"), "Share");
@@ -100,6 +108,8 @@ static const struct rest_route routes[] = {
     {"share:create_snapshot", "POST", "/snapshots", POLICY_MEMBER, create, 202, "snapshot", &create_body, 0,
      0},
     {"share_snapshot:get_snapshot", "GET", "/snapshots/{id}", POLICY_READER, show, .status = 200},
+    {"share_snapshot_export_location:index", "GET", "/snapshots/{id}/export-locations", POLICY_READER,
+     list_locations, .since = 32},
     {"share:snapshot_update", "PUT", "/snapshots/{id}", POLICY_MEMBER, update, 200, "snapshot", &update_body,
      0, 0},
     {"share:delete_snapshot", "DELETE", "/snapshots/{id}", POLICY_MEMBER, cinder_snapshot_delete,
