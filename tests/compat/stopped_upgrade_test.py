@@ -19,10 +19,11 @@ from testkit.older import OWN_RELEASE
 COMMITS = {'0.1': '3adf6de', '0.2': '016bfd92', '0.3': '6ceb09c3', '0.4': 'a145e6fa', '0.5': '8b7ba77e'}
 DEFAULT_ARCHIVES = ['0.1']
 # Their third machine starts only after the other two have served all reads.
-WITH_A_LATE_MACHINE = '0.1', '0.3', '0.2-embedded'
+WITH_A_LATE_MACHINE = '0.1', '0.3', '0.5', '0.2-embedded'
 # The samples that these change are only in the archives of ./record.
 NOT_IN_CLUSTERS = (changes.event_queue, changes.page_log, changes.large_transaction, changes.degraded_blobs,
                    changes.rings_in_pieces)
+SHARE_TYPE = {'share_type': {'name': 'new', 'extra_specs': {'driver_handles_share_servers': 'True'}}}
 report = Report()
 
 
@@ -38,6 +39,20 @@ def check_reads(probes, expected):
 def names_roles(machine):
     return 'role:storage' in subprocess.check_output(
         ['openssl', 'x509', '-noout', '-subject', '-in', Path(machine.data, 'tls/node.pem')], text=True)
+
+
+def check_no_shares(probes):
+    """A node of 0.5 would take a share for a volume, and a share type for a volume type."""
+    for path, body in ('shares', {'share': {'size': 1}}), ('types', SHARE_TYPE):
+        status, _, refusal = probes.request('volume', 'POST', '/share/v2/' + path, body)
+        check(status == 503 and b'every node runs release 0.6' in refusal, (path, status, refusal))
+    check(probes.call('volume', 'GET', '/share/v2/types')['share_types'] == [])
+
+
+def check_share_types(probes):
+    until('no type is made', lambda: probes.request('volume', 'POST', '/share/v2/types', SHARE_TYPE)[0] == 200, 30)
+    types_now = probes.call('volume', 'GET', '/share/v2/types')['share_types']
+    check({kind['name'] for kind in types_now} == {'default', 'new'}, types_now)
 
 
 def test_changes(name, rack):
@@ -67,12 +82,16 @@ def test_archive(name, rack):
             rack.start(first, second)
             check_reads(probes_of(rack, second), rack.expected)
             check(stored_version(first) < OWN_RELEASE)
+        with report.test(name + ': no share or share type is made before the version has risen'):
+            check_no_shares(probes_of(rack, second))
     with report.test(f'{name}: all machines start, and the version rises', essential=True):
         rack.start(*(machine for machine in rack.machines if not machine.running()))
         rack.in_service()
         until('the version rises', lambda: stored_version(first) == OWN_RELEASE)
     with report.test('%s: %d reads of stored data' % (name, len(rack.expected['reads']))):
         check_reads(probes_of(rack, third), rack.expected)
+    with report.test(name + ': share types are made'):
+        check_share_types(probes_of(rack, second))
     if name == '0.1':
         with report.test(name + ': the nodes get role certificates'):
             until('each has one', lambda: all(map(names_roles, rack.machines)))

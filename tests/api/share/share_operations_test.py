@@ -17,7 +17,7 @@ from testkit.keystone import password_auth, request
 from testkit.network_lab import BASE, NetworkHost, Neutron, Switch
 from testkit.protection import findings, returned
 from testkit.recovery import answer, command
-from testkit.share_lab import Manila, ShareLab, end_shares_below, files_of, ganesha_of, missing
+from testkit.share_lab import Manila, ShareLab, end_shares_below, ganesha_of, missing, note_of, write_note
 from testkit.targets import add_target
 
 PASSWORD = 'a password of the team'
@@ -62,17 +62,6 @@ def admin_of(machine):
     token = Neutron(machine).token
     with request(f'http://{machine.ip}:{BASE}/v3/projects?name=admin', token=token) as got:
         return User(machine, token, json.load(got)['projects'][0]['id'])
-
-
-def note_of(share):
-    return Path(files_of(share), 'note')
-
-
-def write_note(share, text):
-    with open(note_of(share), 'w') as f:
-        f.write(text)
-        f.flush()
-        os.fsync(f.fileno())
 
 
 class Lab(ShareLab):
@@ -128,7 +117,8 @@ class Lab(ShareLab):
     def test_strangers(self):
         """another project reaches no snapshot, rule or point of a share"""
         snapshot, = self.team.ok('snapshots')['snapshots']
-        for path in 'snapshots/' + snapshot['id'], 'share-access-rules/' + self.rule['id']:
+        for path in ('snapshots/' + snapshot['id'], f'snapshots/{snapshot["id"]}/export-locations',
+                     'share-access-rules/' + self.rule['id']):
             check(self.stranger(path) == 404 and self.team.ok(path), path)
         check(self.stranger('snapshots/' + snapshot['id'], 'DELETE') == 404)
         check(self.stranger(f'share-access-rules/{self.rule["id"]}/metadata', 'PUT', {'metadata': {}}) == 404)

@@ -4,7 +4,6 @@ import errno
 import json
 import os
 import signal
-import subprocess
 
 from testkit.cases import require, run_each
 from testkit.cloud import Report, check, until
@@ -22,15 +21,9 @@ def text_of(path):
 
 
 class Lab(ShareLab):
-    def openstack(self, words, *more):
-        script = f'. {self.machines[0].data}/openrc; exec openstack share {words} "$@"'
-        done = subprocess.run(['sh', '-c', script, 'sh', *more], capture_output=True, text=True)
-        check(done.returncode == 0, done.stderr)
-        return done.stdout
-
     def test_one_step(self):
         """the stock client makes a share in one step, and the share admits nobody"""
-        made = json.loads(self.openstack('create NFS 1 --name first -f json'))
+        made = json.loads(self.openstack('share create NFS 1 --name first -f json'))
         self.share = self.settle(made)
         address = self.addresses(made)[0]
         check(
@@ -89,6 +82,8 @@ class Lab(ShareLab):
         with open(files_of(self.share) + '/unsynced', 'w') as f:
             f.write('frozen')
         self.kept = self.snapshot(self.share)
+        shown = json.loads(self.openstack('share snapshot show -f json', self.kept['id']))
+        check((shown['share_id'], shown['export_locations']) == (self.share['id'], []), shown)
         check(self.client(self.share).write('later', 'x') == '')
         copy = self.create(snapshot_id=self.kept['id'], size=2)
         check(self.client(copy).read('a') is None and os.statvfs(files_of(copy)).f_blocks * 4096 > 1.8 * GIB)
@@ -199,7 +194,8 @@ class Lab(ShareLab):
         """a type encrypts its shares, and a share network stays while it has one"""
         specs = {'driver_handles_share_servers': True, 'ringstack:encrypted': True}
         self.ok('types', 'POST', {'share_type': {'name': 'secret', 'extra_specs': specs}})
-        named, found = self.openstack('network create -f value -c id --neutron-net-id', self.network['id']).strip(), {}
+        named = self.openstack('share network create -f value -c id --neutron-net-id', self.network['id']).strip()
+        found = {}
         for kind in 'default', 'secret':
             share, words = self.create(share_type=kind, share_network_id=named), os.urandom(20).hex()
             self.allow(share, '10.5.0.0/24')
@@ -214,7 +210,7 @@ class Lab(ShareLab):
     def test_delete(self):
         """a deleted share leaves no port, process or namespace"""
         self.delete('snapshots', self.kept)
-        self.openstack('delete first')
+        self.openstack('share delete first')
         until('it stays', lambda: not self.ok('shares')['shares'], 30)
         check(not self.neutron('ports?device_owner=manila:share')['ports'])
         until('its processes stay', lambda: not run('pgrep', '-f', f'share-server {self.site.dir}/').stdout, 30)

@@ -7,6 +7,7 @@ import signal
 import subprocess
 import tempfile
 import urllib.error
+from pathlib import Path
 
 from testkit.cloud import check, until, until_seen
 from testkit.failover_lab import EXTERNAL
@@ -137,6 +138,17 @@ def files_of(share):
     return f'/proc/{ganesha_of(share)}/root/share/files'
 
 
+def note_of(share):
+    return Path(files_of(share), 'note')
+
+
+def write_note(share, text):
+    with open(note_of(share), 'w') as f:
+        f.write(text)
+        f.flush()
+        os.fsync(f.fileno())
+
+
 def end_shares_below(directory):
     """Shares outlive their nodes. The processes of a share end with its supervisor."""
     for pid in run('pgrep', '-f', f'share-server {directory}/').stdout.split():
@@ -168,6 +180,12 @@ class ShareLab(Manila):
         router = neutron.create('router', external_gateway_info={'network_id': self.public})
         neutron(f'routers/{router["id"]}/add_router_interface', 'PUT', {'subnet_id': subnet})
         self.guests = [site.guest(neutron, machine, self.network) for machine in self.machines]
+
+    def openstack(self, words, *more):
+        script = f'. {self.machines[0].data}/openrc; exec openstack {words} "$@"'
+        done = subprocess.run(['sh', '-c', script, 'sh', *more], capture_output=True, text=True)
+        check(done.returncode == 0, done.stderr)
+        return done.stdout
 
     def client(self, share, guest=0):
         return Nfs(self.addresses(share)[0], self.guests[guest])
