@@ -228,7 +228,10 @@ static void check_share(const struct judging *j, const json_t *share, const json
     char fix[TEXT_MAX];
 
     if (host == NULL)
-        snprintf(fix, sizeof fix, "%s, or run 'openstack share delete %s'", other, id);
+        snprintf(
+            fix, sizeof fix,
+            "%s; if that network is gone, give the project a network; or run 'openstack share delete %s'",
+            other, id);
     else if (is_up)
         snprintf(fix, sizeof fix,
                  "see the logs in shares/%s of the data directory of host %s; if the file system is damaged, "

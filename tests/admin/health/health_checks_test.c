@@ -281,7 +281,7 @@ static void shares_unserved(struct cloud_model *m)
     judge(m, SHARE_ON("down"), "shares_unserved ERROR", "service set --down a nova-compute");
     judge(m, SHARE_ON("fenced"), "shares_unserved ERROR", "back, or add or reopen a compute host");
     judge(m, FACTS(.shares = model_json("[{'id': '7', 'host': ''}]")), "shares_unserved WARN",
-          "share delete 7");
+          "give the project a network; or run 'openstack share delete 7");
 }
 
 static void servers_stranded_and_failover_capacity(struct cloud_model *m)
