@@ -76,6 +76,46 @@ static EVP_PKEY *read_key(const char *text)
     return key;
 }
 
+/* While the CA is replaced, the text has several certificates. */
+static X509 *read_cert_of(const char *text, const EVP_PKEY *key)
+{
+    BIO  *bio = key ? BIO_new_mem_buf(text, -1) : NULL;
+    X509 *cert = NULL;
+
+    while (bio && (cert = PEM_read_bio_X509(bio, NULL, NULL, NULL)) != NULL && X509_check_private_key(cert, key) != 1)
+        X509_free(cert);
+    BIO_free(bio);
+    ERR_clear_error();
+    return cert;
+}
+
+bool ca_key_fits(const char *key_pem, const char *certs)
+{
+    EVP_PKEY *key = read_key(key_pem);
+    X509     *cert = read_cert_of(certs, key);
+    bool      fits = cert != NULL;
+
+    X509_free(cert);
+    EVP_PKEY_free(key);
+    return fits;
+}
+
+bool ca_has_signed(const char *cas, const char *cert_pem)
+{
+    BIO  *bio = BIO_new_mem_buf(cas, -1);
+    X509 *cert = read_cert(cert_pem), *ca;
+    bool  has = false;
+
+    while (!has && bio && cert && (ca = PEM_read_bio_X509(bio, NULL, NULL, NULL)) != NULL) {
+        has = X509_verify(cert, X509_get0_pubkey(ca)) == 1;
+        X509_free(ca);
+    }
+    X509_free(cert);
+    BIO_free(bio);
+    ERR_clear_error();
+    return has;
+}
+
 static X509_REQ *read_request(const char *text)
 {
     BIO      *bio = BIO_new_mem_buf(text, -1);
@@ -269,7 +309,7 @@ int ca_sign(const char *ca_key, const char *ca_cert, const char *request_text, c
     static const char *const usages[] = { [CA_CLIENT_AND_SERVER] = "serverAuth,clientAuth", [CA_MEMBER] = "ipsecEndSystem", [CA_SERVER] = "serverAuth" };
     X509_REQ *request = read_request(request_text);
     EVP_PKEY *theirs = request ? X509_REQ_get_pubkey(request) : NULL, *key = read_key(ca_key);
-    X509     *issuer = read_cert(ca_cert), *cert = NULL;
+    X509     *issuer = read_cert_of(ca_cert, key), *cert = NULL;
     char      names[NAMES_TEXT_MAX], *text = NULL;
     int       rc = alternative_names(subject, names, err);
 
@@ -298,10 +338,25 @@ int ca_sign(const char *ca_key, const char *ca_cert, const char *request_text, c
 
 int ca_fingerprint(const char *text, unsigned char ret[CA_FINGERPRINT_BYTES], struct error *err)
 {
-    X509        *cert = read_cert(text);
-    unsigned int size = 0;
-    bool         good = cert && X509_digest(cert, EVP_sha256(), ret, &size) == 1 && size == CA_FINGERPRINT_BYTES;
+    X509          *cert = read_cert(text);
+    BIO           *bio = BIO_new_mem_buf(text, -1);
+    EVP_MD_CTX    *hash = EVP_MD_CTX_new();
+    bool           good = cert && bio && hash && EVP_DigestInit_ex(hash, EVP_sha256(), NULL) == 1;
+    char          *name, *header;
+    unsigned char *der;
+    long           size;
 
+    /* Who believes the fingerprint trusts the whole text, so every block counts. */
+    while (good && PEM_read_bio(bio, &name, &header, &der, &size) == 1) {
+        good = EVP_DigestUpdate(hash, der, (size_t)size) == 1;
+        OPENSSL_free(name);
+        OPENSSL_free(header);
+        OPENSSL_free(der);
+    }
+    good = good && ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE && EVP_DigestFinal_ex(hash, ret, NULL) == 1;
+    ERR_clear_error();
+    EVP_MD_CTX_free(hash);
+    BIO_free(bio);
     X509_free(cert);
     return good ? 0 : error_set(err, -E_SYNTAX, "the certificate is malformed");
 }

@@ -14,7 +14,7 @@ enum {
     CA_LIFETIME_S = 730 * 24 * 3600, /* Of what it issues. */
     CA_PEM_MAX = 16 * 1024,          /* Bytes of any PEM text here, */
     CA_LIST_MAX = 64 * 1024 * 1024,  /* but a revocation list: it has room for ten certificates of each node id. */
-    CA_FINGERPRINT_BYTES = 32,       /* SHA-256 of the certificate. */
+    CA_FINGERPRINT_BYTES = 32,       /* SHA-256 of the certificates of a text. */
     CA_NAME_MAX = 64,
     CA_MORE_NAMES_MAX = 32
 };
@@ -46,6 +46,11 @@ bool ca_name_good(const char *name);
 int ca_new_serial(char ret[TLS_SERIAL_MAX], struct error *err);
 /* The certificate for a request. What else the request wants counts for nothing. -E_SYNTAX: no request, or one whose maker has not its key. */
 int ca_sign(const char *ca_key, const char *ca_cert, const char *request, const struct ca_subject *subject, char **ret_cert, struct error *err);
+
+/* Is the first key of the text that of one of the certificates? ca_sign() signs as that one. */
+bool ca_key_fits(const char *key, const char *certs);
+/* Has one of the CAs signed the first certificate of 'cert'? */
+bool ca_has_signed(const char *cas, const char *cert);
 
 /* The subject's organisational units are "node:ID" and "role:NAME". False: they are malformed. */
 bool ca_credential(struct x509_st *cert, int64_t now_s, struct rpc_credential *ret);

@@ -48,6 +48,8 @@ bool certificates_fit_etcd(const struct cloud *cloud);
 /* For a proxy without a certificate in its configuration: puts one of the cluster's CA into the plan. Unless it is
  * 'needed', its file may appear later. */
 WAITS int certificates_public(struct cloud *cloud, bool needed, struct error *err);
+/* Gets that certificate anew, although it is not due. */
+WAITS int certificates_renew_public(struct cloud *cloud, struct error *err);
 /* Is a client of this host shown a certificate of the cloud's own CA? An s3-host may have another one, by ACME or at a
  * reverse proxy, so the answer for it is no. */
 bool certificates_needs_ca(const struct cloud *cloud, const char *host);

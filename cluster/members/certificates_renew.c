@@ -309,7 +309,7 @@ bool certificates_needs_ca(const struct cloud *cloud, const char *host)
     return cloud->certificates->public_ca && ca_file_facts(plan->tls_cert, host, &facts) && facts.covers;
 }
 
-WAITS static int renew_public(struct cloud *cloud, bool knows_time, struct error *err)
+WAITS static int renew_public(struct cloud *cloud, bool knows_time, bool forced, struct error *err)
 {
     const struct cloud_plan *plan = cloud->plan;
     Rs__NodeCertify ask = RS__NODE_CERTIFY__INIT;
@@ -321,13 +321,19 @@ WAITS static int renew_public(struct cloud *cloud, bool knows_time, struct error
     ask.public_name = names;
     bool has_hosts = add_s3_hosts(cloud, names);
     if (accept_public_address(cloud) && has_hosts && ca_file_facts(plan->tls_cert, own, &facts) &&
-        facts.covers && !(knows_time && is_old(cloud, &facts)))
+        facts.covers && !(knows_time && is_old(cloud, &facts)) && !forced)
         return 0;
     int rc = obtain(cloud, &ask, plan->tls_key, plan->tls_cert, err);
     if (rc == 0)
         log_event_with(LOG_EVENT(LOG_INFO, "certificate.renewed", .kind = "certificate"), "file=\"%s\"",
                        plan->tls_cert);
     return rc;
+}
+
+int certificates_renew_public(struct cloud *cloud, struct error *err)
+{
+    assert(cloud->certificates->public_ca);
+    return renew_public(cloud, true, true, err);
 }
 
 static int make_public_key(const struct cloud_plan *plan, struct error *err)
@@ -359,7 +365,7 @@ int certificates_public(struct cloud *cloud, bool needed, struct error *err)
     cloud->certificates->public_ca = needed ? NULL : plan->rpc_ca;
     int rc = make_public_key(plan, err);
     bool knows_time = cluster_clock_voted(cloud) || !cluster_clock_leap_days(cloud);
-    while (rc == 0 && needed && try_another(rc = renew_public(cloud, knows_time, err)) &&
+    while (rc == 0 && needed && try_another(rc = renew_public(cloud, knows_time, false, err)) &&
            access(plan->tls_cert, F_OK) != 0) {
         log_info("cloud.waiting", "for=certificate why=\"%s\"", err->text);
         rc = task_sleep(LOOK_MS * NS_PER_MS);
@@ -453,7 +459,7 @@ WAITS static int look(struct cloud *cloud, uint32_t looks, struct error *err)
         return rc;
     /* Release 0.5 issues these only in a cluster that was formed with HTTPS. */
     bool issued = cloud->members->settings->https || cluster_at_least(cloud, RELEASE_0_6);
-    return issued ? renew_public(cloud, knows_time, err) : 0;
+    return issued ? renew_public(cloud, knows_time, false, err) : 0;
 }
 
 WAITS static int follow(void *arg)

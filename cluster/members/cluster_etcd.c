@@ -33,6 +33,7 @@
 #define PROGRAM "/usr/bin/etcd"
 #define KEPT_NAME "etcd-members"
 enum { LOOK_MS = 1000, ARGUMENTS_MAX = 40, ARGUMENT_MAX = 4096 };
+enum { RESTARTING = -1 };   /* In place of the member's pid. */
 enum { TIMER_SLACK_US = 3000 };   /* Go's runtime naps for microseconds around each message, which is half of an idle member's wake-ups. */
 
 void cluster_etcd_url(const char *address, unsigned ports, char ret[CONTROL_ETCD_URL_MAX])
@@ -141,8 +142,9 @@ static void add(struct launch *l, const char *format, ...)
     l->count++;
 }
 
-/* It reads nothing outside of its directory, so the certificates are copied there. */
-static int copy_certificates(const char *node_data, struct error *err)
+/* It reads nothing outside of its directory, so the certificates are copied there. It reads the CAs only when it starts, so only a
+ * start copies those, and the copy shows what the running member trusts. */
+static int copy_certificates(const char *node_data, bool starting, struct error *err)
 {
     static const char *const names[] = { "ca.pem", "node.pem", "node-key.pem" };
     char                     path[ENV_PATH_MAX + 32];
@@ -150,7 +152,7 @@ static int copy_certificates(const char *node_data, struct error *err)
     size_t                   size;
     int                      rc = 0;
 
-    for (int i = 0; i < 3 && rc == 0; i++) {
+    for (int i = starting ? 0 : 1; i < 3 && rc == 0; i++) {
         snprintf(path, sizeof path, "%s/tls/%s", node_data, names[i]);
         rc = ring_file_read(path, &data, &size, err);
         if (rc)
@@ -170,7 +172,7 @@ static int copy_certificates(const char *node_data, struct error *err)
 /* etcd reads its certificate at each handshake. */
 int cluster_etcd_renew(struct cloud *cloud, struct error *err)
 {
-    return copy_certificates(cloud->plan->data, err);
+    return copy_certificates(cloud->plan->data, false, err);
 }
 
 /* Where to listen: etcd wants an address, not a name. */
@@ -239,7 +241,7 @@ static void launch(void *arg)
     }
     add_arguments(l, directory);
     if (l->rc == 0)
-        l->rc = copy_certificates(l->seat->data, l->err);
+        l->rc = copy_certificates(l->seat->data, true, l->err);
     snprintf(list, sizeof list, "%s/refused.pem", directory);
     if (l->rc == 0 && access(list, F_OK) != 0)
         l->rc = write_list(l->seat->data, NULL, 0, l->err);
@@ -486,7 +488,7 @@ WAITS static int tend(void *arg)
     if (!has_seat(cloud->plan) || cloud->etcd->retired)
         return PERIODIC_END;
     snprintf(l.name, sizeof l.name, "--name=node%u", seat.node);
-    if (env_work(cloud->env, WORK_IO, look, &l) != 0 || cloud->stopping || cloud->etcd->retired)
+    if (l.pid == RESTARTING || env_work(cloud->env, WORK_IO, look, &l) != 0 || cloud->stopping || cloud->etcd->retired || l.pid != cloud->etcd->pid)
         return 0;
     if (!l.runs) {
         log_error("control.etcd_ended", "why=\"it is started again; its log is %s/etcd/log.1\"", seat.data);
@@ -570,14 +572,35 @@ static void end_promptly(void *arg)
     daemon_stop(e->pid);
 }
 
-void cluster_etcd_stop(struct cloud *cloud)
+WAITS static int end_member(struct cloud *cloud, pid_t pid)
 {
-    struct ending e = { .pid = cloud->etcd->pid };
+    struct ending e = { .pid = pid };
 
     snprintf(e.database, sizeof e.database, "%s/etcd/data/member/snap/db", cloud->plan->data);
-    if (e.pid > 0)
-        env_work(cloud->env, WORK_IO, end_promptly, &e);
+    return pid > 0 ? env_work(cloud->env, WORK_IO, end_promptly, &e) : 0;
+}
+
+void cluster_etcd_stop(struct cloud *cloud)
+{
+    end_member(cloud, cloud->etcd->pid);
     cloud->etcd->pid = 0;
+}
+
+int cluster_etcd_restart(struct cloud *cloud, struct error *err)
+{
+    struct etcd_seat seat = seat_of(cloud);
+    pid_t            pid = cloud->etcd->pid;
+
+    if (pid <= 0)
+        return error_set(err, -EAGAIN, "its etcd member does not run");
+    cloud->etcd->pid = RESTARTING;
+    int rc = end_member(cloud, pid);
+    if (rc == 0)
+        pid = 0;
+    if (rc == 0 && !cloud->stopping && !cloud->etcd->retired)
+        rc = etcd_seat_start(cloud->env, &seat, NULL, false, &pid, err);
+    cloud->etcd->pid = pid;
+    return rc;
 }
 
 /* --- Others. --- */

@@ -22,6 +22,7 @@ int        cluster_etcd_recall(struct cloud *cloud, struct error *err);
 WAITS int  cluster_etcd_start(struct cloud *cloud, struct error *err);    /* After that; on other nodes than those of the control role nothing. */
 WAITS void cluster_etcd_stop(struct cloud *cloud);                        /* After the store was closed. */
 int        cluster_etcd_renew(struct cloud *cloud, struct error *err);    /* This node has a new certificate. */
+WAITS int  cluster_etcd_restart(struct cloud *cloud, struct error *err);  /* So that its member reads tls/ca.pem. It may not serve yet. */
 WAITS void cluster_etcd_follow(struct cloud *cloud);                      /* The nodes' records changed. */
 /* Tells the other members where this node's member is, if they have another address, and then sets '*io_moved'. With that set, it
  * fails until the member serves. */
