@@ -221,7 +221,7 @@ static struct cached *look(struct identity *identity, struct slice text)
     }
     c->used = ++caches->clock;
     if (c->generation != identity->model.generation) {
-        c->code = check_resolve(identity, &c->token, &c->context);
+        c->code = token_key_remains(identity->ring, text) ? check_resolve(identity, &c->token, &c->context) : -E_UNAUTHORIZED;
         c->generation = identity->model.generation;
     }
     if (c->code == 0 && c->token.expires_us <= env_wall(identity->env) / NS_PER_US)

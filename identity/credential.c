@@ -14,6 +14,7 @@
 #include "base/bytes.h"
 #include "base/gcm.h"
 #include "base/hex.h"
+#include "identity/key_change.h"
 #include "identity/maker.h"
 #include "identity/private.h"
 
@@ -27,10 +28,13 @@ int credential_derive(struct identity *identity, const char *what, const char *i
     unsigned                    size = 0;
     char                        text[64 + IDENTITY_ID_MAX];
 
-    /* The first key: what was derived stays when others are added. */
+    /* The first key that is not retired: what was derived stays when others are added. */
+    size_t first = 0;
+    while (keys && first + 1 < keys->n_keys && keys->keys[first]->created_s == KEY_RETIRED)
+        first++;
     int n = snprintf(text, sizeof text, "%s/%s", what, id);
     if (keys == NULL || keys->n_keys == 0 || n < 0 || (size_t)n >= sizeof text ||
-        HMAC(EVP_sha256(), keys->keys[0]->secret.data, (int)keys->keys[0]->secret.len, (const uint8_t *)text, (size_t)n, digest, &size) == NULL)
+        HMAC(EVP_sha256(), keys->keys[first]->secret.data, (int)keys->keys[first]->secret.len, (const uint8_t *)text, (size_t)n, digest, &size) == NULL)
         return -E_UNAVAILABLE;
     hex_encode(ret, digest, 16);
     explicit_bzero(digest, sizeof digest);

@@ -67,6 +67,7 @@ int token_ring_add(struct token_ring *ring, uint32_t id, const uint8_t secret[TO
     for (uint32_t i = 0; i < ring->count; i++) {
         if (ring->key[i].id == id) {
             ring->key[i].seen = true;
+            ring->key[i].created_s = created_s;   /* Changes when the secrets are replaced. */
             return 0;
         }
     }
@@ -255,4 +256,18 @@ int token_unseal(struct token_ring *ring, struct slice text, struct token *ret_t
     if (rc == 0)
         *ret_token = token;
     return rc;
+}
+
+bool token_key_remains(const struct token_ring *ring, struct slice text)
+{
+    enum { HEAD_LETTERS = 8 };   /* Whole groups of base 64. */
+    uint8_t head[HEAD_LETTERS];
+    size_t  size;
+
+    if (text.size < HEAD_LETTERS || base64url_decode(head, sizeof head, slice_of(text.data, HEAD_LETTERS), &size))
+        return false;
+    for (uint32_t i = 0; i < ring->count; i++)
+        if (ring->key[i].id == get_u32be(head + 1))
+            return true;
+    return false;
 }

@@ -58,5 +58,7 @@ int token_open_bytes(struct token_ring *ring, enum token_use use, struct slice s
 int token_seal(struct token_ring *ring, struct env *env, const struct token *token, char ret_text[TOKEN_TEXT_MAX]);
 /* -E_UNAUTHORIZED: not sealed by us, or damaged. Says nothing about expiry or revocation. */
 int token_unseal(struct token_ring *ring, struct slice text, struct token *ret_token);
+/* Of a token that was opened before: is its key still there? */
+bool token_key_remains(const struct token_ring *ring, struct slice text);
 
 #endif

@@ -532,7 +532,7 @@ static void keys__rotate_without_ending_tokens(struct ks *f)
     assert_int_equal(setup_rotate_keys(f->identity), 0);
     object = mirror_find(&f->identity->model, MODEL_KEYS, "keys");
     assert_int_equal(MIRROR_MESSAGE(object, Rs__IdentityKeys)->n_keys, 2);
-    assert_int_equal(identity_check_token(f->identity, slice_str(f->token), &who), 0);   /* Still in the cache. */
+    assert_int_equal(identity_check_token(f->identity, slice_str(f->token), &who), -E_UNAUTHORIZED);   /* Although it is in the cache. */
     check_cache_clear(identity_caches(f->identity));
     assert_int_equal(identity_check_token(f->identity, slice_str(f->token), &who), -E_UNAUTHORIZED);
 }
