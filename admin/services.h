@@ -50,6 +50,9 @@ struct services {
     bool restarting;                 /* SIGUSR2 came. */
     /* Writes the secrets of the last reset of admin to the credential files of this proxy. */
     WAITS int (*write_credentials)(struct cloud *cloud, struct error *err);
+    /* Reads the shared secrets and the CAs of this proxy again, and writes the files that carry them. */
+    WAITS int (*reload_secrets)(struct cloud *cloud, struct error *err);
+    bool replacing_secrets; /* A step of secrets_node.c runs, or a new CA is made. */
 
     /* Each is private to the file of its name, and NULL until that has started it. */
     struct health *health;

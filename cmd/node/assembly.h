@@ -19,7 +19,6 @@ struct process {
     char *admin_password, *demo_password; /* Of a fresh cloud; NULL once users exist. */
     uint64_t admin_reset;                 /* The admin_reset_revision() that the credential files have. */
     bool admin_remembered, writes_credentials;
-    const char *metadata_secret;
 
     struct network_agent *network_agent; /* NULL: this host makes no networks. */
     struct share_host *shares;           /* Likewise. */
@@ -100,10 +99,11 @@ WAITS void cloud_console_page(void *ctx, struct http_request *rq);
 bool cloud_dashboard_has_path(struct slice path);         /* Any loop. */
 void cloud_dashboard_announce(const struct cloud *cloud); /* Where it is, or that it was not built. */
 
-/* One for the cloud under this key, made by whoever needs it first. */
-WAITS int cloud_secret(struct cloud *cloud, const char *key, const char **ret, struct error *err);
-/* cloud_consoles.c: the first before cloud_servers_start(), the second by it. */
-WAITS int cloud_metadata_secret(struct cloud *cloud, struct error *err);
+/* cloud_secrets.c. Each is made by whoever needs it first. Its text changes in place when it is replaced. */
+WAITS int cloud_nbd_secret(struct cloud *cloud, const char **ret, struct error *err);
+WAITS int cloud_metadata_secret(struct cloud *cloud, const char **ret, struct error *err);
+WAITS int cloud_secrets_reload(struct cloud *cloud, struct error *err);
+/* cloud_consoles.c: by cloud_servers_start(). */
 WAITS int cloud_consoles_start(struct cloud *cloud, struct error *err);
 
 /* cloud_compute.c: guests and their networks on this machine; after NBD, and gone before it. */

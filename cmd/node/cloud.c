@@ -179,6 +179,7 @@ WAITS static int start_identity(struct cloud *cloud, struct error *err)
     const struct cloud_plan *plan = cloud->plan;
     char                    *admin, *demo;
 
+    cloud->services->reload_secrets = cloud_secrets_reload;
     if (plan->stored) {
         int rc = cloud_credentials_turn(cloud, err);
         if (rc != 0)

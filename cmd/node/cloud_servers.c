@@ -40,9 +40,8 @@ int cloud_servers_start(struct cloud *cloud, struct error *err)
         .console_url = cloud_public_url(cloud->plan, RANK_CONSOLE), .host_of = access_host_of, .ctx = cloud, .bin = &recycle_bin_steps,
         .zone_of = rooms_zone_of, .rooms = &cloud->rooms->known,
     };
-    int rc = cloud_metadata_secret(cloud, err);
+    int rc = cloud_metadata_secret(cloud, &options.metadata_secret, err);
 
-    options.metadata_secret = cloud->process->metadata_secret;
     if (rc == 0)
         rc = nova_start(&options, &cloud->services->nova, err);
     if (rc == 0)

@@ -39,7 +39,7 @@ int cloud_volumes_start(struct cloud *cloud, struct error *err)
         .objects = cloud->services->objects, .nbd_host = nbd_host(cloud->plan), .nbd_port = cloud_port(cloud->plan, RANK_NBD),
         .nbd_was_open = !cloud_nbd_credentials_chosen(cloud), .all_upgraded = all_upgraded, .ctx = cloud,
     };
-    int rc = cloud_nbd_credentials(cloud) ? cloud_secret(cloud, "cloud/nbd-secret", &options.nbd_secret, err) : 0;
+    int rc = cloud_nbd_credentials(cloud) ? cloud_nbd_secret(cloud, &options.nbd_secret, err) : 0;
     if (rc == 0)
         rc = cinder_start(&options, &cloud->services->cinder, err);
     if (rc == 0)

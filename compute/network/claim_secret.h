@@ -8,6 +8,8 @@
 
 /* For a proxy that starts: makes the secret if there is none. */
 WAITS int claim_secret_make(struct mirror *mirror, struct error *err);
+/* Unless the secret was made after that revision of the control store. */
+WAITS int claim_secret_replace(struct mirror *mirror, uint64_t revision);
 /* Empty until a proxy has made it. Borrowed from the mirror. */
 struct slice claim_secret(const struct mirror *mirror);
 

@@ -107,8 +107,10 @@ WAITS static int current_load(struct crypt_keys *keys, uint64_t *ret_revision)
     *ret_revision = rc == 0 ? entry.mod_revision : 0;
     if (rc == 0)
         rc = key_load(keys, entry.value, &at);
-    if (rc == 0)
+    if (rc == 0 && keys->current != at) {
+        task_exclusive();   /* A data loop must not get the ID of one key with the bytes of another. */
         keys->current = at;
+    }
     arena_done(&arena);
     return rc;
 }
@@ -176,4 +178,14 @@ int crypt_keys_rotate(struct crypt_keys *keys, struct error *err)
         return error_set(err, rc, "the master key was not replaced: %s", error_text(rc));
     log_info("crypt.new_key", "keys=%u", keys->count);
     return 0;
+}
+
+int crypt_keys_renew(struct crypt_keys *keys, uint64_t since, struct error *err)
+{
+    uint64_t revision;
+    int      rc = current_load(keys, &revision);
+
+    if (rc)
+        return error_set(err, rc, "the master keys can't be read: %s", error_text(rc));
+    return revision > since ? 0 : crypt_keys_rotate(keys, err);
 }

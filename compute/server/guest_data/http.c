@@ -143,17 +143,25 @@ void nova_metadata(void *ctx, const char *port_id, struct http_request *rq)
 
 /* --- By other proxies. --- */
 
-static bool signed_well(const struct nova *nova, struct slice id, struct slice signature)
+static bool signed_with(struct slice secret, struct slice id, struct slice signature)
 {
     uint8_t  mac[EVP_MAX_MD_SIZE];
     unsigned size = 0;
     char     hex[2 * EVP_MAX_MD_SIZE + 1];
-    const char *secret = nova->options.metadata_secret;
 
-    if (secret == NULL || !secret[0] || HMAC(EVP_sha256(), secret, (int)strlen(secret), id.data, id.size, mac, &size) == NULL)
+    if (secret.size == 0 || HMAC(EVP_sha256(), secret.data, (int)secret.size, id.data, id.size, mac, &size) == NULL)
         return false;
     hex_encode(hex, mac, size);
     return signature.size == 2 * size && CRYPTO_memcmp(hex, signature.data, signature.size) == 0;
+}
+
+/* While the secret is replaced there are several. */
+static bool signed_well(const struct nova *nova, struct slice id, struct slice signature)
+{
+    for (struct slice secrets = slice_str(nova->options.metadata_secret ? nova->options.metadata_secret : ""); secrets.size;)
+        if (signed_with(slice_cut(&secrets, ' '), id, signature))
+            return true;
+    return false;
 }
 
 void nova_metadata_handle(void *ctx, struct http_request *rq)

@@ -17,10 +17,9 @@ enum {
 };
 
 /* 'grant' NULL: for the shared name. */
-static bool sign(const struct cinder *cinder, const Rs__CinderVolume *volume, const char *grant,
-                 struct slice holder, char out[MAC_DIGITS + 1])
+static bool sign(struct slice secret, const Rs__CinderVolume *volume, const char *grant, struct slice holder,
+                 char out[MAC_DIGITS + 1])
 {
-    const char *secret = cinder->options.nbd_secret;
     uint8_t mac[EVP_MAX_MD_SIZE];
     char text[SIGNED_TEXT_MAX];
     int size = grant ? snprintf(text, sizeof text, "%s/%s/%s/%.*s", volume->id, volume->project_id, grant,
@@ -28,7 +27,7 @@ static bool sign(const struct cinder *cinder, const Rs__CinderVolume *volume, co
                      : snprintf(text, sizeof text, "%s/%s", volume->id, volume->project_id);
 
     if ((size_t)size >= sizeof text ||
-        !HMAC(EVP_sha256(), secret, (int)strlen(secret), (const uint8_t *)text, (size_t)size, mac, NULL))
+        !HMAC(EVP_sha256(), secret.data, (int)secret.size, (const uint8_t *)text, (size_t)size, mac, NULL))
         return false;
     hex_encode(out, mac, MAC_BYTES);
     return true;
@@ -69,7 +68,8 @@ const char *credential_name(struct rest_call *call, const Rs__CinderVolume *volu
         return volume->id;
     if (grant)
         holder_format(cinder->options.identity, &call->who, volume->project_id, holder);
-    if (!sign(cinder, volume, grant, slice_str(holder), mac))
+    struct slice secrets = slice_str(cinder->options.nbd_secret);
+    if (!sign(slice_cut(&secrets, ' '), volume, grant, slice_str(holder), mac))
         return rest_str(call, NULL);
     return rest_str(call,
                     arena_printf(call->arena, "%s%c%s%s", volume->id, NBD_CREDENTIAL_MARK, mac, holder));
@@ -77,14 +77,19 @@ const char *credential_name(struct rest_call *call, const Rs__CinderVolume *volu
 
 /* --- Checking. --- */
 
+/* While the secret is replaced there are several, and the first signs. */
 static bool is_signed(const struct cinder *cinder, const Rs__CinderVolume *volume, const char *grant,
                       struct slice credential)
 {
     char mac[MAC_DIGITS + 1];
 
-    return credential.size >= MAC_DIGITS &&
-           sign(cinder, volume, grant, slice_from(credential, MAC_DIGITS), mac) &&
-           CRYPTO_memcmp(mac, credential.data, MAC_DIGITS) == 0;
+    if (credential.size < MAC_DIGITS)
+        return false;
+    for (struct slice secrets = slice_str(cinder->options.nbd_secret); secrets.size;)
+        if (sign(slice_cut(&secrets, ' '), volume, grant, slice_from(credential, MAC_DIGITS), mac) &&
+            CRYPTO_memcmp(mac, credential.data, MAC_DIGITS) == 0)
+            return true;
+    return false;
 }
 
 /* Release 0.5 records nothing at os-initialize_connection. So a client that 'goes_on' may have no attachment. */
