@@ -67,6 +67,9 @@ const struct control_key control_keys[] = {
     {"object-jobs/", .traits = KEY_VOLATILE | KEY_TRANSIENT},
     {"project-removals/", .traits = KEY_VOLATILE | KEY_TRANSIENT},
 
+    /* The nodes' files do not go back with a restore, so an old replacement must not go on. */
+    {"secrets-replacement", KEY_TRANSIENT, MEMBERS_READ},
+
     /* The name leads to the public address of these machines. */
     {"acme/", .traits = KEY_OF_MACHINES},
 

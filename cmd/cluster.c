@@ -196,6 +196,7 @@ static const struct subcommand commands[] = {
     { "auto-rebuild", "set when drives that stay down are rebuilt", cluster_run_auto_rebuild },
     { "auto-restart", "set whether the servers of a dead host restart elsewhere", cluster_run_auto_restart },
     { "reset-admin", "give the user admin a new password, and its rights back", cluster_run_reset_admin },
+    { "replace-secrets", "replace the CA and the other secrets of the running cloud", cluster_run_replace_secrets },
     { .name = "Drives" },
     { "add-drive", "add drives to this node", cluster_run_add_drive },
     { "fail-drive", "mark a drive of this node as failed", cluster_run_fail_drive },

@@ -12,6 +12,7 @@ int cluster_run_set_zone(int argc, char **argv);
 int cluster_run_plain_http(int argc, char **argv);
 int cluster_run_token(int argc, char **argv);
 int cluster_run_reset_admin(int argc, char **argv);
+int cluster_run_replace_secrets(int argc, char **argv);
 int cluster_run_leave(int argc, char **argv);          /* cluster_leave.c */
 int cluster_run_add_drive(int argc, char **argv);      /* cluster_drives.c */
 int cluster_run_fail_drive(int argc, char **argv);

@@ -26,6 +26,7 @@
 #include "admin/backup/protect/protection.h"
 #include "admin/backup/control/reconcile.h"
 #include "admin/api/replication_calls.h"
+#include "admin/api/secrets.h"
 #include "admin/api/shutdown_calls.h"
 #include "admin/api/target_calls.h"
 #include "admin/projects/buckets.h"
@@ -102,6 +103,9 @@ const struct admin_call admin_calls[] = {
     {GET("/cluster/plain-http", NULL, plain_http_show)},
     {POST("/cluster/plain-http", NULL, plain_http_change), .members = {M("allow", FLAG, ADMIN_REQUIRED)}},
     {GET(NULL, NULL, plain_http_show_own), AT(NODE, "plain-http")},
+    {GET("/cluster/secrets", NULL, secrets_show)},
+    {POST("/cluster/secrets", NULL, secrets_replace), .members = {M("begin", FLAG, 0), M("finish", FLAG, 0)}},
+    {POST(NULL, NULL, secrets_step), AT(NODE, "secrets"), .members = {M("lead", FLAG, 0), M("ca_key", TEXT, 0), M("restart", FLAG, 0)}},
     {POST("/cluster/add-policy", NULL, cluster_add_policy), .members = {M("name", TEXT, ADMIN_REQUIRED)}},
     {POST("/cluster/raise-metadata", NULL, growth_raise_metadata), .members = {M("policy", TEXT, ADMIN_REQUIRED)}},
     {POST("/cluster/two-rooms", NULL, two_rooms_call), .members = {M("apply", FLAG, 0), M("keep", LIST, 0)}},

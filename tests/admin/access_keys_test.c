@@ -150,6 +150,7 @@ static void roles__have_their_rights_on_records_of_others(struct cloud_model *m)
         {"healing", "wwwr"},
         {"recover/1", "wwwr"},
         {"backup-time", "wwrr"},
+        {"secrets-replacement", "wrrr"},
         {"nova/keypair/1", "ww--"},
         {"nova/" LARGE_TXN_LOCK, "ww-r"},
         {"nova/action/1/1", "ww-r"},

@@ -65,6 +65,17 @@ def test_barrier_keys(cloud):
         check('mirror.record' not in cloud.log(), cloud.log())
 
 
+def test_replacement(cloud):
+    with report.test('a stored replacement of secrets is finished'):
+        cloud.process.stop()
+        write_index(Path(cloud.data, 'control'),
+                    dict(entry for name, entry in index_samples().items() if name.startswith('secrets-')))
+        cloud.start()
+        subprocess.run([PROGRAM, 'cluster', 'replace-secrets', '--finish', '--data', cloud.data], check=True,
+                       stdout=subprocess.DEVNULL)
+        check(Path(cloud.data, 'metadata.secret').read_text() == 'a' * 64)
+
+
 def test_cluster_time(cloud):
     with report.test('cluster-time: the first number is the last known time'):
         start_with_time(cloud, 'cluster-time-2020')
@@ -83,5 +94,6 @@ def test_cluster_time(cloud):
 with Cloud('--no-compute') as dev:
     test_probes(dev)
     test_barrier_keys(dev)
+    test_replacement(dev)
     test_cluster_time(dev)
 report.exit()

@@ -197,6 +197,7 @@ def test_step_back(rack, older):
         until('all serve plain HTTP', lambda: all(map(reads, hosts_of(rack))))
         if program == PROGRAM:
             check('finish the upgrade' in first.command('cluster', 'plain-http', 'end', status=1).stderr)
+            check('finish the upgrade' in first.command('cluster', 'replace-secrets', status=1).stderr)
 
 
 def test_both_protocols(rack):

@@ -1,0 +1,165 @@
+#!/usr/bin/env tests/python
+"""`cluster replace-secrets` on one machine. tests/long/cluster/replace_secrets_test.py has load and faults."""
+import contextlib
+import http.client
+import json
+import ssl
+import subprocess
+import tempfile
+import types
+from pathlib import Path
+
+from testkit import s3_client
+from testkit.cinder import Api
+from testkit.cloud import PASSWORD, PROGRAM, Cloud, Report, check, make_ca
+from testkit.control_records import control_records
+from testkit.keystone import Session, keystone
+from testkit.members import Machine, run
+from testkit.node_rpc import fields
+from testkit.openid import Provider
+from testkit.replaced_secrets import ALL, Issued
+
+REPLACED = ('identity/keys', 'identity/credential_keys', 'cloud/nbd-secret', 'cloud/metadata-secret',
+            'neutron/claim/secret', 'object/master-keys/current')
+report = Report()
+
+
+def replace(cloud, *options, status=0):
+    done = subprocess.run([PROGRAM, 'cluster', 'replace-secrets', *options, '--data', cloud.data],
+                          capture_output=True, text=True, timeout=120)
+    check(done.returncode == status, done.stdout + done.stderr)
+    return done.stdout + done.stderr
+
+
+def cas(cloud):
+    return Path(cloud.data, 'tls/ca.pem').read_text()
+
+
+def verifies(cloud, trusted):
+    context = ssl.create_default_context(cadata=trusted)
+    with contextlib.closing(http.client.HTTPSConnection('127.0.0.1', cloud.base, context=context)) as connection:
+        try:
+            connection.connect()
+        except ssl.SSLCertVerificationError:
+            return False
+    return True
+
+
+def key_ids(records, name):
+    return [fields(key)[1][0] for key in fields(records['identity/' + name])[1]]
+
+
+def sealing_ids(records):
+    """Of the keys that credentials and the provider's secret are sealed with."""
+    found = {fields(value)[6][0] for key, value in records.items() if key.startswith('identity/credential/')}
+    return found | {fields(fields(records['identity/provider/corp'])[11][0])[1][0]}
+
+
+def prepare(cloud, provider):
+    me = Session(cloud)
+    key = keystone(cloud, 'POST', '/users/%s/credentials/OS-EC2' % me.user, {'tenant_id': me.project}, me.token)[0]
+    s3 = s3_client.client(cloud, key['credential']['access'], key['credential']['secret'])
+    s3.create_bucket(Bucket='kept')
+    s3.put_object(Bucket='kept', Key='old', Body=b'old', ServerSideEncryption='AES256')
+    for i in range(60):   # More than one transaction seals anew.
+        credential = {'type': 'cert', 'user_id': me.user, 'blob': 'blob %d' % i}
+        keystone(cloud, 'POST', '/credentials', {'credential': credential}, me.token)
+    provider.set_up(cloud.data, 'corp')
+    volume = Api(cloud).volume()['id']
+    return types.SimpleNamespace(s3=s3, volume=volume, old=Issued(cloud, volume, 'old'), ca=cas(cloud),
+                                 records=control_records(cloud))
+
+
+def check_data(cloud, held, *names):
+    for name in names:
+        check(held.s3.get_object(Bucket='kept', Key=name)['Body'].read() == name.encode())
+    listed = keystone(cloud, 'GET', '/credentials?type=cert', token=Session(cloud).token)[0]['credentials']
+    check({one['blob'] for one in listed} == {'blob %d' % i for i in range(60)})
+
+
+def test_replacement(cloud, held):
+    with report.test('--finish and --status begin nothing'):
+        check('without --finish first' in replace(cloud, '--finish', status=1))
+        check('No replacement' in replace(cloud, '--status'))
+        check('cannot be combined' in replace(cloud, '--status', '--finish', status=2))
+    with report.test('old and new secrets are both valid until the finish, also after a kill', essential=True):
+        check('both valid' in replace(cloud))
+        new = Issued(cloud, held.volume, 'new')
+        held.s3.put_object(Bucket='kept', Key='new', Body=b'new', ServerSideEncryption='AES256')
+        check(held.old.accepted() == new.accepted() == ALL)
+        before, both = control_records(cloud), cas(cloud)
+        check(both.count('BEGIN') == 2 and verifies(cloud, held.ca) and verifies(cloud, both))
+        run('backup', cloud.dir + '/midway', '--data', cloud.data)
+        cloud.process.kill()
+        cloud.process.start()
+        check(json.loads(replace(cloud, '--json'))['stage'] == 'overlap')
+        check(held.old.accepted() == new.accepted() == ALL)
+        after = control_records(cloud)
+        check([key for key in REPLACED if before[key] != after[key]] == [], 'a second run changes no secret')
+    with report.test('the finish ends the old secrets, and says which stay', essential=True):
+        replaced, kept = replace(cloud, '--finish').split('Not replaced')
+        check('the CA' in replaced and 'recovery key' in kept)
+        check(cas(cloud) == both.replace(held.ca, '') and verifies(cloud, both) and not verifies(cloud, held.ca))
+        check(held.old.accepted() == set() and new.accepted() == ALL)
+        check_data(cloud, held, 'old', 'new')
+        records = control_records(cloud)
+        check([key for key in REPLACED if records[key] == held.records[key]] == [])
+        check(not set(key_ids(records, 'keys')) & set(key_ids(held.records, 'keys')))
+        check(sealing_ids(records) == {key_ids(records, 'credential_keys')[-1]} != sealing_ids(held.records))
+    with report.test('a repeated finish begins nothing'):
+        replace(cloud, '--finish')
+        check(new.accepted() == ALL)
+    with report.test('the next replacement drops the sealing key that nothing needs'):
+        replace(cloud)
+        replace(cloud, '--finish')
+        ids = key_ids(control_records(cloud), 'credential_keys')
+        check(len(ids) == 2 and ids[0] == key_ids(records, 'credential_keys')[-1], ids)
+        check(new.accepted() == set())
+        check_data(cloud, held, 'old', 'new')
+    with report.test('a backup from the middle of a replacement opens, and brings back no CA'):
+        latest = cas(cloud)
+        cloud.process.stop()
+        run('restore', cloud.dir + '/midway', '--replace', '--data', cloud.data)
+        cloud.process.start()
+        check_data(cloud, held, 'old', 'new')
+        check('No replacement' in replace(cloud, '--status') and cas(cloud) == latest)
+        replace(cloud)
+        replace(cloud, '--finish')
+        check(held.old.accepted() == new.accepted() == set())
+
+
+def test_join(node, top):
+    with report.test('a join refuses CAs that its token does not name'):
+        token = json.loads(run('token', '--json', '--data', node.data))['token']
+        make_ca(top, 'other')
+        with open(node.data + '/tls/ca.pem', 'a') as file:
+            file.write(Path(top, 'other.pem').read_text())
+        check('does not belong' in run('join', token, *Machine(top, 'late').options('--roles', 'storage'), status=1))
+
+
+def test_dev():
+    with report.test('dev says that its CA stays'), Cloud() as cloud:
+        replace(cloud)
+        replaced, kept = replace(cloud, '--finish').split('Not replaced')
+        check('the CA' in kept and 'the CA' not in replaced)
+
+
+def main():
+    with contextlib.ExitStack() as stack:
+        provider, top = Provider(), stack.enter_context(tempfile.TemporaryDirectory(prefix='ringstack-test-'))
+        stack.callback(provider.shutdown)
+        node = Machine(top, 'node')
+        node.dir = top
+        node.init('--etcd', 'none', '--policies', 'replicated-1')
+        Path(top, 'password').write_text(PASSWORD)
+        config = Path(node.config)
+        config.write_text(config.read_text().replace('[self]\n', '[self]\nadmin-password-file = %s/password\n' % top))
+        stack.callback(node.process.stop)
+        node.process.start()
+        test_replacement(node, prepare(node, provider))
+        test_join(node, top)
+    test_dev()
+    report.exit()
+
+
+main()
