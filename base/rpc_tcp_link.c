@@ -135,6 +135,13 @@ void tcp_link_shut(struct link *link)
     shut_one(link);
 }
 
+bool tcp_link_is_kept(const struct link *link, rpc_tcp_keeps keeps, const void *ctx)
+{
+    const struct conn *bulk = link->twin ? link->twin->conn : NULL;
+
+    return link->closed || (keeps(ctx, link->conn) && (!bulk || keeps(ctx, bulk)));
+}
+
 static int queue_frame(struct link *link, const struct rpc_frame *frame)
 {
     size_t parts_bytes = frame->parts_count * sizeof(struct buf_part);

@@ -100,19 +100,27 @@ bool ca_key_fits(const char *key_pem, const char *certs)
     return fits;
 }
 
-bool ca_has_signed(const char *cas, const char *cert_pem)
+bool ca_has_signed_x509(const char *cas, X509 *cert)
 {
     BIO  *bio = BIO_new_mem_buf(cas, -1);
-    X509 *cert = read_cert(cert_pem), *ca;
+    X509 *ca;
     bool  has = false;
 
     while (!has && bio && cert && (ca = PEM_read_bio_X509(bio, NULL, NULL, NULL)) != NULL) {
         has = X509_verify(cert, X509_get0_pubkey(ca)) == 1;
         X509_free(ca);
     }
-    X509_free(cert);
     BIO_free(bio);
     ERR_clear_error();
+    return has;
+}
+
+bool ca_has_signed(const char *cas, const char *cert_pem)
+{
+    X509 *cert = read_cert(cert_pem);
+    bool  has = ca_has_signed_x509(cas, cert);
+
+    X509_free(cert);
     return has;
 }
 

@@ -51,6 +51,7 @@ int ca_sign(const char *ca_key, const char *ca_cert, const char *request, const 
 bool ca_key_fits(const char *key, const char *certs);
 /* Has one of the CAs signed the first certificate of 'cert'? */
 bool ca_has_signed(const char *cas, const char *cert);
+bool ca_has_signed_x509(const char *cas, struct x509_st *cert_or_null);
 
 /* The subject's organisational units are "node:ID" and "role:NAME". False: they are malformed. */
 bool ca_credential(struct x509_st *cert, int64_t now_s, struct rpc_credential *ret);

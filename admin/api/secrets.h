@@ -38,5 +38,7 @@ WAITS int secrets_replace(struct cloud *cloud, const json_t *request, json_t **r
 /* Does this node's part of the stored stage, or with 'lead' the changes of the control store. The answer is empty if
  * nothing was left to do. */
 WAITS int secrets_step(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+/* For a proxy: lets health warn of a replacement that stays unfinished. */
+int secrets_follow(struct cloud *cloud);
 
 #endif

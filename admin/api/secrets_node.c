@@ -5,11 +5,46 @@
 
 #include "admin/services.h"
 #include "admin/shared_secret.h"
+#include "base/attention.h"
 #include "base/json.h"
 #include "cluster/members/authority.h"
 #include "compute/network/claim_secret.h"
 #include "identity/key_change.h"
 #include "proxy/object/crypt_keys.h"
+
+enum { LOOK_MS = 60 * 1000, STAGE_MAX_S = 3600, OVERLAP_MAX_S = 7 * 24 * 3600 };
+
+/* --- A replacement that was left unfinished. One proxy tells health. --- */
+
+static void note_delay(const struct cloud *cloud, const struct replacement *r)
+{
+    bool overlaps = r->stage == SECRETS_OVERLAP;
+    int64_t age_s = cloud_wall_s(cloud) - json_number_of(r->record, "since");
+
+    if (r->stage == SECRETS_DONE || age_s < (overlaps ? OVERLAP_MAX_S : STAGE_MAX_S) ||
+        cluster_first_proxy(cloud) != cloud->plan->node_id)
+        attention_clear(ATTENTION_SECRETS, "");
+    else
+        attention_raise(ATTENTION_SECRETS, "",
+                        overlaps ? "it has waited for --finish for over a week"
+                                 : "it has been at one step for over an hour");
+}
+
+WAITS static int look(void *cloud)
+{
+    struct replacement r;
+    int rc = secrets_load(cloud, &r, &(struct error){0});
+
+    if (rc == 0)
+        note_delay(cloud, &r);
+    json_decref(r.record);
+    return rc;
+}
+
+int secrets_follow(struct cloud *cloud)
+{
+    return cloud_every(cloud, "secrets", look, LOOK_MS, 0);
+}
 
 /* --- The secrets in the control store. One proxy changes them. --- */
 
@@ -61,6 +96,7 @@ WAITS static int change_store(struct cloud *cloud, const struct replacement *r, 
 WAITS static int change_authority(struct cloud *cloud, const struct replacement *r, const json_t *request,
                                   struct error *err)
 {
+    bool may_restart = json_is_true(json_object_get(request, "restart"));
     int rc = authority_trust(cloud, r->ca, err);
 
     if (rc == 0)
@@ -69,7 +105,9 @@ WAITS static int change_authority(struct cloud *cloud, const struct replacement 
         rc = authority_renew(cloud, r->ca, err);
     if (rc == 0 && r->stage >= SECRETS_DROP)
         rc = authority_trust_only(cloud, r->ca, err);
-    return rc ? rc : authority_tell_etcd(cloud, json_is_true(json_object_get(request, "restart")), err);
+    if (rc == 0 && r->stage >= SECRETS_DROP)
+        rc = authority_end_connections(cloud, r->ca, may_restart, err);
+    return rc ? rc : authority_tell_etcd(cloud, may_restart, err);
 }
 
 WAITS static int change_node(struct cloud *cloud, const struct replacement *r, const json_t *request,
@@ -100,6 +138,8 @@ int secrets_step(struct cloud *cloud, const json_t *request, json_t **ret_answer
     }
     services->replacing_secrets = true;
     int rc = secrets_load(cloud, &r, &why);
+    if (rc == 0)
+        note_delay(cloud, &r);
     if (rc == 0 && r.stage != SECRETS_DONE)
         rc = json_is_true(json_object_get(request, "lead")) ? change_store(cloud, &r, &why)
                                                             : change_node(cloud, &r, request, &why);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "base/rpc_tcp_sift.h"
 #include "cluster/cloud_private.h"
 #include "cluster/members/certificates.h"
 #include "cluster/members/cluster_etcd.h"
@@ -15,7 +16,7 @@
 
 #define KEY_END "-----END PRIVATE KEY-----\n"
 
-enum { PATH_BYTES = ENV_PATH_MAX + 32 };
+enum { PATH_BYTES = ENV_PATH_MAX + 32, RECONNECT_MS = 3 * RPC_TCP_BACKOFF_MIN_MS };
 
 bool authority_is_replaceable(const struct cloud_plan *plan)
 {
@@ -191,6 +192,24 @@ int authority_trust_only(struct cloud *cloud, const char *ca, struct error *err)
         rc = error_set(err, -EAGAIN, "it has ended its trust in the old CA");
     free(trusted);
     return rc;
+}
+
+/* --- Connections. --- */
+
+static bool peer_is_signed(const void *ca, const struct conn *conn)
+{
+    return ca_has_signed_x509(ca, conn_peer_certificate(conn));
+}
+
+/* One peer at a time, so that the others make a quorum while it connects again. */
+int authority_end_connections(struct cloud *cloud, const char *ca, bool may_restart, struct error *err)
+{
+    if (!cloud->tcp || !rpc_tcp_sift(cloud->tcp, peer_is_signed, ca, may_restart))
+        return 0;
+    if (!may_restart)
+        return error_set(err, -ERESTART, "it has to end connections of the old CA, once all nodes answer");
+    int rc = task_sleep(RECONNECT_MS * NS_PER_MS);
+    return rc ? rc : error_set(err, -EAGAIN, "it has ended connections of the old CA");
 }
 
 /* --- etcd. --- */

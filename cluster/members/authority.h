@@ -28,6 +28,8 @@ int authority_keep_key(struct cloud *cloud, const char *ca, const char *offered,
 WAITS int authority_renew(struct cloud *cloud, const char *ca, struct error *err);
 /* Ends the trust in all other CAs. */
 int authority_trust_only(struct cloud *cloud, const char *ca, struct error *err);
+/* Ends the RPC connections of one peer that has shown another CA's certificate. -ERESTART: that needs 'may_restart'. */
+WAITS int authority_end_connections(struct cloud *cloud, const char *ca, bool may_restart, struct error *err);
 /* Makes the node's etcd member trust what the node does. -ERESTART: that needs 'may_restart'. */
 WAITS int authority_tell_etcd(struct cloud *cloud, bool may_restart, struct error *err);
 

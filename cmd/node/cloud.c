@@ -50,6 +50,7 @@
 #include "admin/handlers.h"
 #include "admin/health/health.h"
 #include "admin/api/operator.h"
+#include "admin/api/secrets.h"
 #include "admin/health/policy_keys.h"
 #include "admin/backup/recover/disaster.h"
 #include "admin/backup/protect/protection.h"
@@ -369,6 +370,8 @@ WAITS static int start_proxy(struct cloud *cloud, struct error *err)
         rc = removal_jobs_start(cloud, err);
     if (rc == 0)
         rc = policy_keys_start(cloud, err);
+    if (rc == 0)
+        rc = secrets_follow(cloud);
     if (rc == 0)
         rc = protection_start(cloud, err);
     if (rc == 0)

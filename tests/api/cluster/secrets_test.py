@@ -10,13 +10,15 @@ import types
 from pathlib import Path
 
 from testkit import s3_client
+from testkit.advice import findings
 from testkit.cinder import Api
-from testkit.cloud import PASSWORD, PROGRAM, Cloud, Report, check, make_ca
+from testkit.cloud import PASSWORD, PROGRAM, Cloud, Report, check, make_ca, until
 from testkit.control_records import control_records
-from testkit.keystone import Session, keystone
+from testkit.directory import BASE, PASSWORD as READER_PASSWORD, READER, Directory, person
+from testkit.keystone import Session, keystone, password_auth
 from testkit.members import Machine, run
-from testkit.node_rpc import fields
-from testkit.openid import Provider
+from testkit.node_rpc import Peer, fields
+from testkit.openid import Provider, login_command
 from testkit.replaced_secrets import ALL, Issued
 
 REPLACED = ('identity/keys', 'identity/credential_keys', 'cloud/nbd-secret', 'cloud/metadata-secret',
@@ -50,12 +52,14 @@ def key_ids(records, name):
 
 
 def sealing_ids(records):
-    """Of the keys that credentials and the provider's secret are sealed with."""
+    """Of the keys that credentials and the secrets of company logins are sealed with."""
     found = {fields(value)[6][0] for key, value in records.items() if key.startswith('identity/credential/')}
-    return found | {fields(fields(records['identity/provider/corp'])[11][0])[1][0]}
+    directory, = (value for key, value in records.items() if key.startswith('identity/directory/'))
+    secrets = fields(records['identity/provider/corp'])[11][0], fields(directory)[5][0]
+    return found | {fields(secret)[1][0] for secret in secrets}
 
 
-def prepare(cloud, provider):
+def prepare(cloud, provider, ldap):
     me = Session(cloud)
     key = keystone(cloud, 'POST', '/users/%s/credentials/OS-EC2' % me.user, {'tenant_id': me.project}, me.token)[0]
     s3 = s3_client.client(cloud, key['credential']['access'], key['credential']['secret'])
@@ -65,6 +69,10 @@ def prepare(cloud, provider):
         credential = {'type': 'cert', 'user_id': me.user, 'blob': 'blob %d' % i}
         keystone(cloud, 'POST', '/credentials', {'credential': credential}, me.token)
     provider.set_up(cloud.data, 'corp')
+    ldap.add(person('ann', 'ann secret'))
+    done = login_command(cloud.data, 'ldap', 'staff', '--url', ldap.tls_url, '--base-dn', BASE, '--bind-dn', READER,
+                         '--bind-password-file', '-', '--ca-file', ldap.ca, secret=READER_PASSWORD)
+    check(done.returncode == 0, done.stderr)
     volume = Api(cloud).volume()['id']
     return types.SimpleNamespace(s3=s3, volume=volume, old=Issued(cloud, volume, 'old'), ca=cas(cloud),
                                  records=control_records(cloud))
@@ -75,6 +83,17 @@ def check_data(cloud, held, *names):
         check(held.s3.get_object(Bucket='kept', Key=name)['Body'].read() == name.encode())
     listed = keystone(cloud, 'GET', '/credentials?type=cert', token=Session(cloud).token)[0]['credentials']
     check({one['blob'] for one in listed} == {'blob %d' % i for i in range(60)})
+    keystone(cloud, 'POST', '/auth/tokens', password_auth({'name': 'ann', 'domain': {'name': 'staff'}}, 'ann secret'))
+
+
+def warns(cloud):
+    return any('unfinished replacement' in json.dumps(finding) for finding in findings(cloud))
+
+
+def backdate(cloud, days):
+    with Peer(cloud, cloud) as peer:
+        record = json.loads(peer.range('secrets-replacement')[1]['secrets-replacement'])
+        check(peer.put('secrets-replacement', json.dumps(record | {'since': record['since'] - days * 86400})) is None)
 
 
 def test_replacement(cloud, held):
@@ -96,12 +115,20 @@ def test_replacement(cloud, held):
         check(held.old.accepted() == new.accepted() == ALL)
         after = control_records(cloud)
         check([key for key in REPLACED if before[key] != after[key]] == [], 'a second run changes no secret')
+    with report.test('health warns after a week without a finish'):
+        backdate(cloud, 6)
+        replace(cloud)
+        check(not warns(cloud))
+        backdate(cloud, 2)
+        replace(cloud)
+        until('health does not warn', lambda: warns(cloud), 30)
     with report.test('the finish ends the old secrets, and says which stay', essential=True):
         replaced, kept = replace(cloud, '--finish').split('Not replaced')
         check('the CA' in replaced and 'recovery key' in kept)
         check(cas(cloud) == both.replace(held.ca, '') and verifies(cloud, both) and not verifies(cloud, held.ca))
         check(held.old.accepted() == set() and new.accepted() == ALL)
         check_data(cloud, held, 'old', 'new')
+        until('health still warns', lambda: not warns(cloud), 30)
         records = control_records(cloud)
         check([key for key in REPLACED if records[key] == held.records[key]] == [])
         check(not set(key_ids(records, 'keys')) & set(key_ids(held.records, 'keys')))
@@ -156,7 +183,7 @@ def main():
         config.write_text(config.read_text().replace('[self]\n', '[self]\nadmin-password-file = %s/password\n' % top))
         stack.callback(node.process.stop)
         node.process.start()
-        test_replacement(node, prepare(node, provider))
+        test_replacement(node, prepare(node, provider, stack.enter_context(Directory(top))))
         test_join(node, top)
     test_dev()
     report.exit()

@@ -151,6 +151,24 @@ class Copy:
         return [self.calls(machine, cert, node)] + [self.asks_etcd(machine, cert, port) for port in ETCD_PORTS]
 
 
+class Lingering:
+    """A connection of the copy that is never quiet for long, so that no time-out ends it."""
+
+    def __init__(self, copy, machine):
+        self.peer, self.ended = node_rpc.Peer(copy, view(machine), 1, 'made'), threading.Event()
+        check(self.peer.call(node_rpc.NODE_STATUS)[0] is None)
+        threading.Thread(target=self.run, daemon=True).start()
+
+    def run(self):
+        with contextlib.suppress(node_rpc.Refused, ssl.SSLError, ConnectionError), self.peer:
+            while not self.ended.wait(0.5):
+                self.peer.call(node_rpc.NODE_STATUS)
+        self.ended.set()
+
+    def was_ended(self):
+        return self.ended.wait(5)
+
+
 def add_machine(rack, machine, *options):
     join(rack, machine, *options)
     machine.configure({'admin-password-file': ROOM + '/password', 'nbd-listen': machine.address})
@@ -210,6 +228,7 @@ def drill(rack):
         check('control node' in proxy.command(*REPLACE, status=1).stderr)
         load.take(Issued(view(a), busy, 'new'), both)
     with report.test('the finish survives two more kills', essential=True):
+        lingering = Lingering(copy, b)
         kill_at(d, 'Renewing', '--finish')
         d.start()
         kill_at(d, 'Ending', '--finish')
@@ -220,6 +239,7 @@ def drill(rack):
         report.note('%d rounds of requests' % next(load.count))
         check(len(load.objects) > 20 and not load.failures, load.failures[:5])
     with report.test('the copy is refused everywhere'):
+        check(lingering.was_ended(), 'its open connection still works')
         for machine in a, b, d:
             check(copy.access(machine, 'made', 1) == copy.access(machine, 'node', 3) == [False] * 3, machine.node)
         check(not copy.calls(proxy, 'made', 1) and not Path(proxy.data, 'tls/ca-key.pem').exists())
