@@ -17,7 +17,7 @@
 
 #define RECORD_KEY "secrets-replacement"
 
-enum { STEP_MS = 15000, RECORD_MAX = 2 * CA_PEM_MAX, LIST_ARENA_MAX = 64 * 1024 * 1024 };
+enum { STEP_MS = 15000, HANDOVER_S = 60, RECORD_MAX = 2 * CA_PEM_MAX, LIST_ARENA_MAX = 64 * 1024 * 1024 };
 
 static const char *const stage_names[] = {"add", "use", "overlap", "sign", "renew", "drop", "done"};
 static_assert(sizeof stage_names / sizeof stage_names[0] == SECRETS_DONE + 1, "each stage has a name");
@@ -91,7 +91,7 @@ struct round {
     json_t *waiting;
     bool incomplete;     /* Something is left to do, also if 'waiting' had no memory for it. */
     bool silence;        /* A member has not answered. */
-    uint32_t to_restart; /* The first node whose etcd member has to. */
+    uint32_t to_restart; /* The first node whose etcd member or connections have to. */
 };
 
 static void wait_for(struct round *round, uint32_t node, const char *why)
@@ -231,6 +231,7 @@ WAITS static int begin(struct cloud *cloud, struct replacement *r, struct error 
     int rc = authority_is_replaceable(cloud->plan) ? authority_make(cloud, &ca, err) : 0;
     uint32_t id = r->stage == SECRETS_DONE ? (uint32_t)env_random64(cloud->env) : r->id;
     if (rc == 0 && (json_object_set_new(r->record, "id", json_integer(id)) ||
+                    json_object_set_new(r->record, "maker", json_integer(cloud->plan->node_id)) ||
                     json_object_set_new(r->record, "ca", json_string(ca ? ca : ""))))
         rc = error_set(err, -ENOMEM, "no memory");
     free(ca);
@@ -240,11 +241,25 @@ WAITS static int begin(struct cloud *cloud, struct replacement *r, struct error 
     return rc;
 }
 
-/* In the first stage nothing depends on the new CA. So if its maker is lost before it has sent the key, another does. */
-WAITS static int find_key(struct cloud *cloud, struct replacement *r, char **ret_key, struct error *err)
+/* Two commands that each made a CA in place of the other's would never end, and would fill tls/ca.pem. */
+static bool maker_may_send(const struct cloud *cloud, const struct replacement *r, uint32_t maker)
 {
+    return r->stage == SECRETS_ADD && maker != cloud->plan->node_id && node_answers(cloud, maker) &&
+           llabs(cloud_wall_s(cloud) - json_number_of(r->record, "since")) < HANDOVER_S;
+}
+
+/* In the first stage nothing depends on the new CA. So if its maker is lost before it has sent the key, another does. */
+WAITS static int find_key(struct round *round, struct replacement *r, char **ret_key, struct error *err)
+{
+    struct cloud *cloud = round->cloud;
+    uint32_t maker = (uint32_t)json_number_of(r->record, "maker");
+
     if (!r->ca[0] || (*ret_key = authority_key(cloud, r->ca)) != NULL)
         return 0;
+    if (maker_may_send(cloud, r, maker)) {
+        wait_for(round, maker, "it has made the new CA, and gets a minute to send the key");
+        return 0;
+    }
     int rc = r->stage == SECRETS_ADD ? begin(cloud, r, err) : 0;
     if (rc || (*ret_key = authority_key(cloud, r->ca)) != NULL)
         return rc;
@@ -258,9 +273,9 @@ WAITS static int advance(struct cloud *cloud, struct replacement *r, bool finish
     char *key = NULL;
 
     arena_init(&round.arena, LIST_ARENA_MAX);
-    int rc = find_key(cloud, r, &key, err);
+    int rc = find_key(&round, r, &key, err);
     round.key = key;
-    if (rc == 0)
+    if (rc == 0 && !round.incomplete)
         rc = go_round(&round, err);
     bool moves = rc == 0 && !round.incomplete && (r->stage != SECRETS_OVERLAP || finish);
     if (moves && (r->stage == SECRETS_ADD || r->stage == SECRETS_DROP))

@@ -77,7 +77,9 @@ static void print_done(const json_t *answer)
            "%sAfter a theft, go on with \"After a theft\" in the manual.\n",
            ca ? "  - the CA, and the certificates of the nodes, etcd and the APIs\n" : "",
            ca ? "" : "  - the CA, since this is a dev cloud or has an external etcd\n",
-           ca ? "Give clients tls/ca.pem again, so that they stop trusting the old CA.\n" : "");
+           ca ? "Give clients tls/ca.pem again, so that they stop trusting the old CA.\n"
+                "Save a control node's tls directory again. Nodes refuse the older copy.\n"
+              : "");
 }
 
 static void print_state(const json_t *answer)
@@ -147,7 +149,8 @@ static int drive(struct client *c, bool finish, uint64_t timeout_s, struct progr
         int rc = client_call(c, "POST", "/cluster/secrets",
                              json_pack("{s:b, s:b}", "begin", !p->last, "finish", finish), &answer);
 
-        if (rc && (!p->last || !is_passing(rc)))
+        /* -E_CONDITION: another command has moved the stage. */
+        if (rc && rc != -E_CONDITION && (!p->last || !is_passing(rc)))
             return rc;
         if (rc && rc != failed)
             fprintf(stderr, "  trying again: %s\n", c->err.text);
