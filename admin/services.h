@@ -77,6 +77,7 @@ struct services {
     struct project_alerts *project_alerts;
     struct activity *activity; /* Data loops use it too. */
     struct history *history;
+    struct metering *metering; /* Data loops use it too. */
     struct bucket_migrations *bucket_migrations;
 };
 

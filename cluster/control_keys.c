@@ -23,6 +23,7 @@ const struct control_key control_keys[] = {
     /* Users, keys and the records of the services. */
     {"", 0, OF_PROXIES},
     {"key-use/", .traits = KEY_VOLATILE},
+    {"usage/", .traits = KEY_VOLATILE},
 
     /* Membership. Of join tokens it has only hashes. */
     {"cluster/", KEY_ON_DRIVES | KEY_OF_MACHINES | KEY_OF_LAYOUT, MEMBERS_READ},

@@ -4,6 +4,7 @@
 
 #include "base/periodic.h"
 #include "cmd/commands.h"
+#include "cmd/usage_month.h"
 #include "compute/backup/files/file_reader_process.h"
 #include "cmd/node/cloud_relay.h"
 #include "compute/share/host/share_host.h"
@@ -37,7 +38,8 @@ static const struct subcommand commands[] = {
     { "alerts", "send changes of health by mail or to a webhook", cmd_alerts },
     { "acme", "get an HTTPS certificate from Let's Encrypt, and keep it renewed", cmd_acme },
     { "activity", "search the log of changes, logins and the cluster's own actions", cmd_activity },
-    { "usage", "show what each project stores and runs", cmd_usage },
+    { "usage", "show what each project stores and runs, or used in a month", cmd_usage },
+    { "prices", "show or set the prices of usage", cmd_prices },
     { "pci", "list this host's GPUs and other PCI devices, and offer them to servers", cmd_pci },
     { "login", "let users log in by LDAP, Active Directory or OpenID Connect", cmd_login },
     { "project", "create a project, show what it owns, or remove it with all of that", cmd_project },

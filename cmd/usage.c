@@ -6,6 +6,7 @@
 #include "cmd/client.h"
 #include "cmd/commands.h"
 #include "cmd/text_table.h"
+#include "cmd/usage_month.h"
 
 static const struct {
     const char *title, *member;
@@ -151,12 +152,18 @@ static void print_buckets(const json_t *answer)
 
 int cmd_usage(int argc, char **argv)
 {
-    bool buckets = false;
+    const char *month = NULL, *project = NULL;
+    bool buckets = false, csv = false;
     const struct cli_option options[] = {
         {.name = "buckets",
          .kind = CLI_BOOL,
          .value = &buckets,
          .help = "show each bucket's size, quota and unfinished uploads instead"},
+        {"month", CLI_STRING, "MONTH", "show what was used in a month, such as 2026-12, dec, this or last",
+         &month, 0, 0},
+        {"project", CLI_STRING, "PROJECT", "with --month: only this project, by name or ID", &project, 0, 0},
+        {"csv", CLI_BOOL, NULL, "with --month: print CSV with a line for each project, day and meter", &csv,
+         0, 0},
         {0}};
     struct client c = {
         .command =
@@ -169,6 +176,13 @@ int cmd_usage(int argc, char **argv)
 
     if (status >= 0)
         return status;
+    if (!month && (project || csv))
+        return cli_usage(&c.command, "%s needs --month", csv ? "--csv" : "--project");
+    if ((month && buckets) || (csv && c.json))
+        return cli_usage(&c.command, "give %s, not both",
+                         buckets ? "--month or --buckets" : "--csv or --json");
+    if (month)
+        return usage_show_month(&c, month, project, csv);
     if (buckets)
         return client_run(&c, "GET", "/usage", json_pack("{s:b}", "buckets", 1), print_buckets);
     return client_run(&c, "GET", "/usage", NULL, print_table);

@@ -26,7 +26,7 @@ ORDER = '''
     admin admin/acme
     admin/backup/control admin/backup/protect admin/backup/recover
     admin/policies admin/projects admin/health admin/alerts
-    admin/activity admin/history admin/top admin/api admin/node
+    admin/activity admin/history admin/top admin/usage admin/api admin/node
     tools/sim cmd/node cmd
 '''.split()
 STATELESS = ('cluster/', 'admin/')

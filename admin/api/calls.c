@@ -37,6 +37,8 @@
 #include "admin/health/usage.h"
 #include "admin/backup/recover/volume_backups.h"
 #include "admin/top/top.h"
+#include "admin/usage/metering.h"
+#include "admin/usage/prices.h"
 #include "admin/cloud_actions.h"
 #include "cluster/drives/class_calls.h"
 #include "cluster/drives/healing.h"
@@ -71,6 +73,9 @@ const struct admin_call admin_calls[] = {
     {GET("/health", "/health", health_call), .early = true},
     {GET(NULL, "/verdict", health_verdict)},
     {GET("/usage", "/usage", usage_call), .members = {M("buckets", FLAG, ADMIN_SOCKET_ONLY)}},
+    {GET("/usage/month", "/usage/month", metering_call_month), .members = {M("month", TEXT, 0), M("project", TEXT, 0), M("format", TEXT, 0)}},
+    {GET("/prices", "/prices", prices_call_show), .members = {M("month", TEXT, 0)}},
+    {POST("/prices", "/prices", prices_call_set), .members = {M("month", TEXT, 0), M("currency", TEXT, 0), M("prices", LIST, 0)}},
     {GET("/projects", NULL, project_call_list)},
     {ROW("POST", NULL, "/projects/buckets", ACTION_CLUSTER_REMOVE_PROJECT, buckets_call_list)},
     {ROW("POST", "/projects/owned", "/projects/owned", ACTION_CLUSTER_REMOVE_PROJECT, project_call_show),
@@ -269,6 +274,7 @@ const struct admin_call admin_calls[] = {
 const struct admin_call project_calls[] = {
     {ROW("GET", NULL, "/activity", ACTION_PROJECT_READ, activity_call_project), .members = {SEARCH}},
     {ROW("GET", NULL, "/history", ACTION_PROJECT_READ, history_call_project), .members = {M("span", TEXT, 0), M("server", TEXT, ADMIN_REQUIRED)}},
+    {ROW("GET", NULL, "/usage/month", ACTION_PROJECT_READ, metering_call_own_month), .members = {M("month", TEXT, 0), M("format", TEXT, 0)}},
     {ROW("GET", NULL, "/alerts", ACTION_PROJECT_READ, project_alerts_show)},
     {ROW("POST", NULL, "/alerts/set", ACTION_PROJECT_ALERTS, project_alerts_set),
      .members = {M("mail", LIST, 0), M("webhook", TEXT, 0), M("format", TEXT, 0), M("off", FLAG, 0)}},

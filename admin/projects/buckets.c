@@ -21,7 +21,6 @@ enum { PAGE = 500, STEP_MS = 20000, STALE_TRIES = 3, BUCKETS_AT_ONCE = 8, PAGE_A
 
 /* --- Walking --- */
 
-typedef WAITS int (*bucket_fn)(void *arg, const json_t *project, const struct container_item *item);
 typedef WAITS int (*upload_fn)(void *arg, struct container *container, const struct upload_item *item);
 
 static void add_project(void *projects, const struct identity_project *p)
@@ -36,8 +35,7 @@ static struct slice account_of(const json_t *project, char name[ACCOUNT_NAME_MAX
     return slice_str(name);
 }
 
-WAITS static int each_bucket_of(struct cloud *cloud, const json_t *project, bucket_fn visit, void *arg,
-                                struct error *err)
+int buckets_each_of(struct cloud *cloud, const json_t *project, bucket_fn visit, void *arg, struct error *err)
 {
     char account[ACCOUNT_NAME_MAX], after[CONTAINER_NAME_MAX];
     struct row_range range = {.limit = PAGE};
@@ -92,7 +90,7 @@ int buckets_each(struct cloud *cloud, bucket_name_fn visit, void *arg)
     int rc = 0;
 
     for (size_t i = 0; i < json_array_size(projects) && naming.code == 0 && !task_cancelled(); i++) {
-        int listed = each_bucket_of(cloud, json_array_get(projects, i), name_bucket, &naming, NULL);
+        int listed = buckets_each_of(cloud, json_array_get(projects, i), name_bucket, &naming, NULL);
         rc = rc ? rc : listed;
     }
     json_decref(projects);
@@ -244,7 +242,7 @@ int buckets_report(struct cloud *cloud, int64_t deadline, json_t **ret_report, s
     report->cloud = cloud;
     report->deadline = deadline;
     for (size_t i = 0; report->code == 0 && i < json_array_size(projects); i++)
-        report->code = each_bucket_of(cloud, json_array_get(projects, i), add_bucket, report, NULL);
+        report->code = buckets_each_of(cloud, json_array_get(projects, i), add_bucket, report, NULL);
     json_decref(projects);
     keep_largest(report, BUCKETS_REPORTED_MAX);
     env_parallel(cloud->env, "buckets", BUCKETS_AT_ONCE, add_all_details, report);
@@ -295,7 +293,7 @@ WAITS static void list_project(void *arg, uint32_t at)
     if (list->cut)
         return;
     if (env_now(list->cloud->env) < list->deadline)
-        rc = each_bucket_of(list->cloud, project, list_bucket, list, NULL);
+        rc = buckets_each_of(list->cloud, project, list_bucket, list, NULL);
     list->cut |= rc == LIST_FULL;
     if (rc >= 0)
         return;
@@ -379,7 +377,7 @@ WAITS static int expire_uploads(void *arg)
     task_set_job(FLOW_JOB_LIFECYCLE, FLOW_BACKGROUND);
     for (size_t i = 0; i < json_array_size(projects) && !task_cancelled(); i++) {
         const json_t *project = json_array_get(projects, i);
-        int rc = each_bucket_of(cloud, project, expire_in_bucket, cloud, NULL);
+        int rc = buckets_each_of(cloud, project, expire_in_bucket, cloud, NULL);
         if (rc && rc != -ECANCELED)
             log_warn("uploads.not_expired", "project=%s code=%s", json_text_of(project, "project_id"),
                      error_name(rc));

@@ -27,6 +27,12 @@ WAITS int buckets_call_list(struct cloud *cloud, const json_t *request, json_t *
 typedef WAITS int (*bucket_name_fn)(void *arg, struct slice account, struct slice name);
 WAITS int buckets_each(struct cloud *cloud, bucket_name_fn visit, void *arg);
 
+/* The same for the project with this "project_id", with the buckets' sizes. */
+struct container_item;
+typedef WAITS int (*bucket_fn)(void *arg, const json_t *project, const struct container_item *item);
+WAITS int buckets_each_of(struct cloud *cloud, const json_t *project, bucket_fn visit, void *arg,
+                          struct error *err);
+
 /* Starts the task of the setting s3-abort-uploads, if that is on. */
 int buckets_expire_uploads(struct cloud *cloud, struct error *err);
 

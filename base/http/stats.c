@@ -3,6 +3,7 @@
 
 #include "base/counter.h"
 #include "base/http/private.h"
+#include "base/http/sent.h"
 
 COUNTER(http_answers_2xx, "Answers with a status of 200 to 299.");
 COUNTER(http_answers_3xx, "Answers with a status of 300 to 399.");
@@ -85,6 +86,11 @@ void http_stats_request(struct http_stats *stats, const struct http_request *rq,
         counter_inc(http_aborted);
     if (c->reply.rc == -ETIMEDOUT || c->body.rc == -ETIMEDOUT || status == 408)
         counter_inc(http_timeouts);
+}
+
+uint64_t http_reply_sent(const struct http_request *rq)
+{
+    return http_connection_of(rq)->reply.sent;
 }
 
 void http_stats_connections(int change)

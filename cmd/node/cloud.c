@@ -6,6 +6,7 @@
 #include "admin/health/drive_reports.h"
 #include "admin/health/path_monitor.h"
 #include "admin/history/history.h"
+#include "admin/usage/metering.h"
 #include "admin/top/top.h"
 #include "cluster/cloud.h"
 
@@ -479,6 +480,8 @@ WAITS static int serve(struct cloud *cloud, struct error *err)
 
     if ((rc = cloud_https_start(cloud, err)) != 0 || (rc = disaster_hold(cloud, err)) != 0)
         return rc;
+    if (metering_start(cloud) != 0)
+        return error_set(err, -ENOMEM, "no memory");
     if ((rc = drop_address_of_rehearsal(cloud, err)) != 0 || (rc = cloud_machine_start(cloud, err)) != 0 || (rc = start_proxy(cloud, err)) != 0)
         return rc;
     if (cloud->plan->compute && !cloud->plan->proxy && (rc = cloud_hypervisor_start(cloud, err)) != 0)
@@ -579,6 +582,7 @@ WAITS static void stop(struct cloud *cloud)
     backups_api_stop(cloud);
     protection_stop(cloud);
     cloud_objects_stop(cloud, deadline);
+    metering_stop(cloud);
     if (cloud->process->http[RANK_IDENTITY])
         http_server_stop(cloud->process->http[RANK_IDENTITY], deadline);
     if (cloud->services->s3 && cloud->services->s3->logs)   /* After the last request, before the devices go. */

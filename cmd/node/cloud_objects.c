@@ -5,6 +5,7 @@
 
 #include "admin/projects/buckets.h"
 #include "admin/activity/activity.h"
+#include "admin/usage/metering.h"
 #include "admin/policies/growth.h"
 #include "base/http/admission.h"
 #include "cluster/version.h"
@@ -104,6 +105,8 @@ WAITS static void objects_handle(void *ctx, struct http_request *rq)
     else
         swift_handle(&dialects->swift, rq);
     event_origin_remove(&origin);
+    if (rq->service && (strcmp(rq->service, "s3") == 0 || strcmp(rq->service, "swift") == 0))
+        metering_count_request(dialects->loop, rq);
     activity_note_request(dialects->loop->cloud, rq);
 }
 

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "admin/backup/protect/protection_private.h"
 #include "base/utf8.h"
+#include "control/index.h"
 #include "proxy/kms/project.h"
 
 enum {
@@ -396,6 +397,22 @@ static bool wants_nothing(void *ctx, const struct mirror_record *record)
 {
     (void)ctx, (void)record;
     return false;
+}
+
+static void count_bucket(const ProtobufCMessage *record, struct mirror_adder *adder)
+{
+    const Rs__ProtectedBucket *b = (const Rs__ProtectedBucket *)record;
+
+    if (b->n_snapshots)
+        mirror_add(adder, (int64_t)b->snapshots[0]->bytes, "%s %s", b->project_id, b->target);
+}
+
+int64_t protection_bucket_bytes(struct cloud *cloud, const char *project, const char *target)
+{
+    static const struct mirror_counter buckets = {PROTECTED_BUCKET, count_bucket};
+    struct protection *pr = cloud->services->protection;
+
+    return pr ? mirror_sum(&pr->mirror, &buckets, "%s %s", project, target) : 0;
 }
 
 int protection_start(struct cloud *cloud, struct error *err)

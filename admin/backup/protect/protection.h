@@ -28,6 +28,8 @@ WAITS int protection_back_up_last(struct cloud *cloud, const char *project, bool
 bool protection_is_in_use(struct cloud *cloud); /* There is a plan, or a protected backup. */
 /* What this cloud could no longer restore without the target: its volume backups, and the backups of its buckets. */
 uint64_t protection_count_backups(struct cloud *cloud, const char *target);
+/* The sizes of the newest backups of a project's buckets at the target. */
+int64_t protection_bucket_bytes(struct cloud *cloud, const char *project, const char *target);
 
 /* Admin calls: the status; storing a plan; removing or emptying one; asking for a backup of everything. */
 WAITS int protection_call_status(struct cloud *cloud, const json_t *request, json_t **ret_answer,
