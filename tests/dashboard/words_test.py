@@ -9,7 +9,7 @@ import sys
 from testkit.cloud import TOP
 
 SOURCE = os.path.join(TOP, 'dashboard/src')
-COMPUTED = 'state.', 'did.', 'didNot.', 'the.', 'event.', 'kept.', 'flow.'   # The pages put these names together.
+COMPUTED = 'state.', 'did.', 'didNot.', 'the.', 'event.', 'kept.', 'flow.', 'ops.usageOf.'   # The pages put these names together.
 # What Korean writes in Latin letters too: names of products, formats, units, keys and roles.
 TERMS = set("""
 ACL ACME API ARN ASCII AWS CA CD CIDR CLI CORS CPU CSV DHCP DNS ETag HTTP HTTPS IAM ICMP ID IKE IP IPsec IPv4 IPv6 ISO JSON KMS MAC MTU NAT OAuth

@@ -7,6 +7,7 @@ import type { Page } from '../base/page'
 import { Alerts } from '../pages/alerts'
 import { Overview } from '../pages/overview'
 import { Search } from '../pages/search'
+import { UsageHistory } from '../pages/usage-history'
 
 export const home: Page[] = [
     { path: 'overview', word: 'overview', icon: 'overview', key: 'o', show: Overview },
@@ -15,5 +16,6 @@ export const home: Page[] = [
     { path: 'activity', word: 'activity.page', icon: 'history', show: Activity },
     { path: 'jobs', word: 'jobs.page', icon: 'play', show: Jobs },
     { path: 'alerts', word: 'alerts.page', icon: 'alert', show: Alerts },
+    { path: 'usage-history', word: 'ops.usageHistory', icon: 'chart', show: UsageHistory },
     { path: 'account', word: 'account.title', icon: 'user', unscoped: true, key: 'a', show: Account },
 ]

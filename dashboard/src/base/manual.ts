@@ -44,6 +44,7 @@ const places: Record<string, string> = {
     drives: 'operations/drives.html',
     repair: 'operations/rebalance.html',
     charts: 'operations/history.html',
+    'usage-history': 'operations/usage.html',
     top: 'operations/top.html',
     activity: 'operations/activity.html',
     jobs: 'dashboard.html#activity-and-jobs',
