@@ -137,8 +137,8 @@ static json_t *parse_price(const char *operand)
         return NULL;
     if (by_hour && strcmp(end, "/month") == 0)
         return json_pack("{s:s%, s:f}", "meter", operand, size, "price", price / HOURS_PER_MONTH);
-    if (*end == '/')
-        per = strtod(end + 1, &end);
+    if (*end == '/') /* A whole number, because "/1.000" is a thousand to many. */
+        per = (double)strtoll(end + 1, &end, 10);
     return *end || !(per > 0) ? NULL : json_pack("{s:s%, s:f}", "meter", operand, size, "price", price / per);
 }
 

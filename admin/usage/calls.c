@@ -12,11 +12,14 @@
 static int choose_projects(struct cloud *cloud, struct ledger_month *read, const char *wanted,
                            struct error *err)
 {
-    json_t *ids = json_object(), *projects, *record;
+    json_t *projects, *record;
     const char *date, *id;
     void *next;
 
     int rc = proxy_call_project(cloud, wanted, &id, err);
+    if (rc && id) /* Several have the name. */
+        return rc;
+    json_t *ids = json_object();
     if (rc == 0)
         json_object_set_new(ids, id, json_true());
     json_object_foreach(read->days, date, projects) {

@@ -18,10 +18,8 @@
 enum {
     MIB_PER_GIB = 1024,
     BYTES_PER_GIB = 1 << 30,
-    ACCOUNT_MS = 20000,
-    REST_MS_PER_BUCKET = 100,   /* A project with many buckets is listed less often, ... */
-    REST_MS_MAX = 3600 * 1000,  /* ... but at least this often while it changes. */
-    RELIST_MS = 6 * 3600 * 1000 /* A bucket that moves to another policy changes no total. */
+    REST_MS_PER_BUCKET = 100, /* A project with many buckets is listed less often, ... */
+    REST_MS_MAX = 3600 * 1000 /* ... but at least this often. */
 };
 
 static void add_level(json_t *levels, const char *kind, const char *variant, int64_t amount, int64_t per_unit)
@@ -197,41 +195,20 @@ WAITS static int add_bucket(void *arg, const json_t *project, const struct conta
     return 0;
 }
 
-WAITS static int read_total(struct cloud *cloud, const char *project, json_int_t *ret_bytes,
-                            struct error *err)
-{
-    char name[ACCOUNT_NAME_MAX];
-    struct account account = {0};
-    struct arena arena;
-
-    snprintf(name, sizeof name, "AUTH_%s", project);
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    int rc = account_get(cloud->services->objects, slice_str(name), cloud_deadline(cloud, ACCOUNT_MS), &arena,
-                         &account, err);
-    arena_done(&arena);
-    *ret_bytes = (json_int_t)account.bytes;
-    return rc;
-}
-
-/* Returns {"bytes", "at", "buckets", "amounts"}. An account that cannot be read stays as it was, which may be NULL. */
+/* Returns {"at", "buckets", "amounts"}. An account that cannot be read stays as it was, which may be NULL. */
 WAITS static json_t *read_account(struct cloud *cloud, const char *id, json_t *before)
 {
-    json_int_t now = env_now(cloud->env), age_ms = (now - json_number_of(before, "at")) / NS_PER_MS, bytes;
-    struct error err = {0};
+    json_int_t now = env_now(cloud->env), age_ms = (now - json_number_of(before, "at")) / NS_PER_MS;
 
     if (before && age_ms < REST_MS_MAX && age_ms < json_number_of(before, "buckets") * REST_MS_PER_BUCKET)
         return json_incref(before);
-    int rc = read_total(cloud, id, &bytes, &err);
-    if (rc == 0 && before && bytes == json_number_of(before, "bytes") && age_ms < RELIST_MS)
-        return json_incref(before);
     struct listing listing = {cloud->services->objects, json_object(), 0};
     json_t *project = json_pack("{s:s}", "project_id", id);
-    if (rc == 0 && bytes)
-        rc = project ? buckets_each_of(cloud, project, add_bucket, &listing, &err) : -ENOMEM;
+    int rc = project ? buckets_each_of(cloud, project, add_bucket, &listing, NULL) : -ENOMEM;
     json_decref(project);
     if (rc == 0)
-        return json_pack("{s:I, s:I, s:I, s:o}", "bytes", bytes, "at", now, "buckets",
-                         (json_int_t)listing.buckets, "amounts", listing.levels);
+        return json_pack("{s:I, s:I, s:o}", "at", now, "buckets", (json_int_t)listing.buckets, "amounts",
+                         listing.levels);
     if (!task_cancelled())
         log_info("usage.objects_not_read", "project=%s why=\"%s\"", id, error_text(rc));
     json_decref(listing.levels);

@@ -11,8 +11,7 @@ struct cloud;
 /* The projects of ledger.h, from the mirrors' counters. A project that is not among 'accounts' keeps the levels of
  * its objects that 'held' has. */
 json_t *levels_measure(struct cloud *cloud, const json_t *accounts, const json_t *held);
-/* Returns new 'accounts': the sizes of each project's buckets by policy. It lists only the buckets of a project
- * whose total has changed since 'before', which may be NULL. */
+/* Returns new 'accounts': the sizes of each project's buckets by policy. 'before' has the last ones, or is NULL. */
 WAITS json_t *levels_read_accounts(struct cloud *cloud, const json_t *before);
 
 #endif

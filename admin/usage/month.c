@@ -83,9 +83,9 @@ static const char *read_words(struct slice words[WORDS_MAX], size_t count, int32
         return "is not a month";
     if (count == 3 || is_number(words[0], 8))
         return "names a day, not a month";
-    bool last = is_word(words[0], "last") || is_word(words[0], "previous");
-    if (count == 1 && (last || is_word(words[0], "this") || is_word(words[0], "current"))) {
-        *ret_month = current - last;
+    bool last = is_word(words[0], "last") || is_word(words[0], "previous"), next = is_word(words[0], "next");
+    if (count == 1 && (last || next || is_word(words[0], "this") || is_word(words[0], "current"))) {
+        *ret_month = current - last + next;
         return NULL;
     }
     if (count == 1 && is_number(words[0], 6)) {

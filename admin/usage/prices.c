@@ -205,6 +205,20 @@ WAITS static int try_set(struct cloud *cloud, const json_t *request, int32_t mon
     return rc;
 }
 
+/* "feb" is the latest February. Whoever means the coming one would change the costs of eleven months. */
+static int check_first_month(const char *text, int32_t month, int32_t current, struct error *err)
+{
+    char past[DATE_TEXT_MAX], coming[DATE_TEXT_MAX];
+    int32_t year_later;
+
+    if (abs(month - current) > MONTHS_AROUND)
+        return error_set(err, -E_SYNTAX, "prices can be set at most %d months back or ahead", MONTHS_AROUND);
+    if (month < current - 1 && month_parse(text, current + 12, &year_later, err) == 0 && year_later != month)
+        return error_set(err, -E_SYNTAX, "the month needs a year; write %s or %s", month_text(month, past),
+                         month_text(year_later, coming));
+    return 0;
+}
+
 int prices_call_set(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     int32_t month;
@@ -212,8 +226,8 @@ int prices_call_set(struct cloud *cloud, const json_t *request, json_t **ret_ans
 
     if (rc || (rc = read_month(cloud, request, &month, err)) != 0)
         return rc;
-    if (abs(month - current_month(cloud)) > MONTHS_AROUND)
-        return error_set(err, -E_SYNTAX, "prices can be set at most %d months back or ahead", MONTHS_AROUND);
-    rc = txn_retry(try_set(cloud, request, month, err));
+    rc = check_first_month(json_text_of(request, "month"), month, current_month(cloud), err);
+    if (rc == 0)
+        rc = txn_retry(try_set(cloud, request, month, err));
     return rc ? rc : prices_call_show(cloud, request, ret_answer, err);
 }

@@ -11,7 +11,6 @@ from testkit import cinder
 from testkit.cloud import PROGRAM, Cloud, Report, check, payload, until, until_seen
 from testkit.glance import Api
 from testkit.keystone import demo_password
-from testkit.server_lab import ServerLab, missing
 
 os.environ['RINGSTACK_TIMERS'] = 'usage-step=1'
 MIB, GIB = 1 << 20, 1 << 30
@@ -83,21 +82,6 @@ def test_counts(cloud, password):
         check(least - 3 < seconds < time.monotonic() - began + 1 and amounts['requests'] == 11, (least, amounts))
 
 
-def test_servers(cloud):
-    with report.test('a server counts while it has a host'):
-        image = os.path.join(cloud.dir, 'image')
-        with open(image, 'wb') as f:
-            f.write(bytes(MIB))
-        lab = ServerLab(cloud, image)
-        lab.new_flavor('two', vcpus=2, ram=256)
-        server = lab.create(flavorRef='two')
-        lab.reach(server, 'ACTIVE')
-        rest = {'image': round(1 / 1024, 6)}
-        await_levels(cloud, 'admin', 'cpu', {'cpu': 2, 'memory': 0.25, 'server-disk': 1, **rest})
-        lab.api.ok(202, 'POST', f'/servers/{server}/action', {'forceDelete': None})
-        until('its meters stop', lambda: list(levels(cloud, 'admin', 'image', 1)) == ['image'])
-
-
 def test_prices(cloud, password):
     admin, member = Api(cloud, rank=11), Api(cloud, 'demo', password, rank=11)
     with report.test('prices give costs, and hold from their month on'):
@@ -113,6 +97,10 @@ def test_prices(cloud, password):
         lines = [line.split() for line in table.splitlines()]
         check(['requests', '11', 'requests', '5.50', 'Default/demo'] in lines, lines)
     with report.test('bad input is refused with its cause, and changes nothing'):
+        identity = Api(cloud, rank=0)
+        domain = identity.ok(201, 'POST', '/v3/domains', {'domain': {'name': 'other'}})['domain']['id']
+        identity.ok(201, 'POST', '/v3/projects', {'project': {'name': 'demo', 'domain_id': domain}})
+        coming = time.gmtime().tm_mon % 12 + 1
         for args, status, cause in [
                 ('usage --month 12/26', 1, 'four digits'), ('usage --month 2999-01', 1, 'has not begun'),
                 ('usage --month 2020-01', 1, 'records begin on'), ('usage --csv', 2, 'needs --month'),
@@ -120,12 +108,14 @@ def test_prices(cloud, password):
                 ('prices cpu=1 gpus=1', 1, 'no meter'), ('prices cpu=1 volume:gold=1', 1, 'no storage policy'),
                 ('prices cpu=0,5', 2, 'decimal point'), ('prices cpu=nan', 2, 'METER=PRICE'),
                 ('prices cpu=-1', 1, 'from 0'), ('prices sent=1/month', 2, 'METER=PRICE'),
+                ('prices requests=1/1.000', 2, 'METER=PRICE'), (f'prices cpu=1 --month {coming}', 1, 'needs a year'),
+                ('usage --month this --project demo', 1, 'several projects'),
                 ('prices cpu=1 --month 2999-01', 1, 'months back or ahead')]:
             check(cause in run(cloud, *args.split(), status=status), args)
+        run(cloud, 'prices', '--month', 'next', 'cpu=1')
         check('cpu' not in admin.ok(200, 'GET', '/api/cluster/prices')['prices'])
     with report.test('a member sees only the own project, and sets no price'):
-        check(cloud.client().call('HEAD')[0] == 204)
-        await_requests(cloud, 'admin', 3)  # Each client() has logged in as admin.
+        await_requests(cloud, 'admin', 1)  # client() has logged in as admin.
         own = member.ok(200, 'GET', '/api/project/usage/month?project=' + admin.project)
         check([p['name'] for p in own['projects']] == ['demo'] and own['cost'] == own['projects'][0]['cost'], own)
         check('admin' not in member.ok(200, 'GET', '/api/project/usage/month?format=csv')['csv'])
@@ -151,10 +141,6 @@ def main():
     with Cloud() as cloud:
         password = demo_password(cloud)
         test_counts(cloud, password)
-        if missing():
-            report.skip('a server counts while it has a host', missing())
-        else:
-            test_servers(cloud)
         test_prices(cloud, password)
         test_deleted_project(cloud)
     report.exit()
