@@ -1,101 +1,22 @@
 #!/usr/bin/env tests/python
-"""A real cloud's usage by month agrees with the test's own counts, across a kill and the deletion of a project."""
-import csv
-import io
-import json
+"""Who may see usage and set prices, and what is refused. tests/long/cluster/usage_counts_test.py checks the sums."""
 import os
-import subprocess
 import time
 
 from testkit import cinder
-from testkit.cloud import PROGRAM, Cloud, Report, check, payload, until, until_seen
+from testkit.advice import ringstack
+from testkit.cloud import Cloud, Report, check, until
 from testkit.glance import Api
 from testkit.keystone import demo_password
 
 os.environ['RINGSTACK_TIMERS'] = 'usage-step=1'
-MIB, GIB = 1 << 20, 1 << 30
-VOLUME = 'volume:replicated-3'
 report = Report()
 
-
-def run(cloud, *args, status=0):
-    done = subprocess.run([PROGRAM, *args, '--data', cloud.data], capture_output=True, text=True, timeout=120)
-    check(done.returncode == status, done.stderr)
-    return done.stderr if status else done.stdout
-
-
-def project(cloud, name):
-    """A test that runs across the end of a month fails."""
-    found = json.loads(run(cloud, 'usage', '--month', 'this', '--json'))['projects']
-    return next((p for p in found if p['name'] == name), {'amounts': {}})
-
-
-def levels(cloud, name, meter, level):
-    """The growth of each meter, in the time in which `meter` grows by `level` hours."""
-    before = project(cloud, name)['amounts']
-    after = until_seen('a step', lambda: project(cloud, name)['amounts'], lambda now: now[meter] > before[meter])
-    hours = (after[meter] - before[meter]) / level
-    return {m: round((after[m] - before.get(m, 0)) / hours, 6) for m in after if after[m] != before.get(m)}
-
-
-def await_levels(cloud, name, meter, wanted):
-    until('the meter runs', lambda: meter in project(cloud, name)['amounts'])
-    until_seen('the levels', lambda: levels(cloud, name, meter, wanted[meter]), lambda seen: seen == wanted, 30)
-
-
-def await_requests(cloud, name, count):
-    return until_seen('the requests', lambda: project(cloud, name)['amounts'],
-                      lambda amounts: amounts.get('requests') == count, 30)
-
-
-def test_counts(cloud, password):
-    began = time.monotonic()
-    cinder.Api(cloud, 'demo', password).volume(size=7)
-    made = time.monotonic()
-    swift = cloud.client().login('demo:demo', password)
-    with report.test("requests and bytes count for the bucket's project, but not those that it refuses", True):
-        check(swift.call('PUT', '/box', headers={'X-Container-Read': '.r:*', 'X-Storage-Policy': 'ec-4-2'})[0] == 201)
-        check(swift.call('PUT', '/box/a', payload(1, 4 * MIB))[0] == 201)
-        check(swift.call('PUT', '/volumebackups')[0] == swift.call('PUT', '/volumebackups/a', bytes(MIB))[0] == 201)
-        for _ in range(5):
-            check(len(swift.raw('GET', swift.path + '/box/a')[2]) == 4 * MIB)
-            check(swift.raw('GET', '/info')[0] == 200 and swift.raw('GET', swift.path + '/volumebackups/a')[0] == 401)
-        sent = await_requests(cloud, 'demo', 10)['sent'] * GIB  # With the login.
-        check(20 * MIB < sent < 20.2 * MIB, sent)
-    with report.test('each resource counts with its size, and under its policy'):
-        neutron = Api(cloud, 'demo', password, rank=4)
-        public, = neutron.ok(200, 'GET', '/v2.0/networks?name=public')['networks']
-        neutron.ok(201, 'POST', '/v2.0/floatingips', {'floatingip': {'floating_network_id': public['id']}})
-        await_levels(cloud, 'demo', VOLUME, {VOLUME: 7, 'floating-ip': 1, 'object:ec-4-2': round(4 / 1024, 6),
-                                             'backup:replicated-3': round(1 / 1024, 6)})
-    with report.test('a stop books the last requests, and the hours go on across a kill'):
-        check(swift.call('HEAD', '/box')[0] == 204)
-        cloud.process.stop()
-        cloud.start()
-        cloud.process.kill()
-        cloud.start()
-        levels(cloud, 'demo', VOLUME, 7)
-        least = time.monotonic() - made
-        levels(cloud, 'demo', VOLUME, 7)
-        amounts = project(cloud, 'demo')['amounts']
-        seconds = amounts[VOLUME] * 3600 / 7
-        check(least - 3 < seconds < time.monotonic() - began + 1 and amounts['requests'] == 11, (least, amounts))
-
-
-def test_prices(cloud, password):
+with Cloud('--no-compute') as cloud:
+    password = demo_password(cloud)
     admin, member = Api(cloud, rank=11), Api(cloud, 'demo', password, rank=11)
-    with report.test('prices give costs, and hold from their month on'):
-        check(project(cloud, 'demo')['cost'] is None and 'COST' not in run(cloud, 'usage', '--month', 'this'))
-        run(cloud, 'prices', '--month', 'last', '--currency', 'EUR', 'volume=7300/month', 'requests=1', 'sent=5')
-        run(cloud, 'prices', 'requests=500/1000', 'sent=none', 'device:Tesla_T4=2')
-        check(admin.ok(200, 'GET', '/api/cluster/prices')['prices'] ==
-              {'volume': 10, 'requests': 0.5, 'device:tesla-t4': 2})
-        check(json.loads(run(cloud, 'prices', '--month', 'last', '--json'))['prices']['requests'] == 1)
-        demo = project(cloud, 'demo')
-        check(abs(demo['cost'] - 10 * demo['amounts'][VOLUME] - 5.5) < 1e-9, demo)
-        table = run(cloud, 'usage', '--month', time.strftime('%b %Y', time.gmtime()))
-        lines = [line.split() for line in table.splitlines()]
-        check(['requests', '11', 'requests', '5.50', 'Default/demo'] in lines, lines)
+    cinder.Api(cloud).volume(size=1)
+    cinder.Api(cloud, 'demo', password).volume(size=7)
     with report.test('bad input is refused with its cause, and changes nothing'):
         identity = Api(cloud, rank=0)
         domain = identity.ok(201, 'POST', '/v3/domains', {'domain': {'name': 'other'}})['domain']['id']
@@ -111,40 +32,17 @@ def test_prices(cloud, password):
                 ('prices requests=1/1.000', 2, 'METER=PRICE'), (f'prices cpu=1 --month {coming}', 1, 'needs a year'),
                 ('usage --month this --project demo', 1, 'several projects'),
                 ('prices cpu=1 --month 2999-01', 1, 'months back or ahead')]:
-            check(cause in run(cloud, *args.split(), status=status), args)
-        run(cloud, 'prices', '--month', 'next', 'cpu=1')
+            done = ringstack(cloud, *args.split())
+            check(done.returncode == status and cause in done.stderr, done)
+        check(ringstack(cloud, 'prices', '--month', 'next', 'cpu=1').returncode == 0)
         check('cpu' not in admin.ok(200, 'GET', '/api/cluster/prices')['prices'])
     with report.test('a member sees only the own project, and sets no price'):
-        await_requests(cloud, 'admin', 1)  # client() has logged in as admin.
+        check(ringstack(cloud, 'prices', 'volume=7300/month').returncode == 0)
+        until('both projects count', lambda: len(admin.ok(200, 'GET', '/api/cluster/usage/month')['projects']) == 2)
         own = member.ok(200, 'GET', '/api/project/usage/month?project=' + admin.project)
-        check([p['name'] for p in own['projects']] == ['demo'] and own['cost'] == own['projects'][0]['cost'], own)
+        check([p['name'] for p in own['projects']] == ['demo'], own)
+        check(abs(own['cost'] / own['projects'][0]['amounts']['volume:replicated-3'] - 10) < 1e-9, own)
         check('admin' not in member.ok(200, 'GET', '/api/project/usage/month?format=csv')['csv'])
         for method, path in ('GET', 'usage/month'), ('GET', 'prices'), ('POST', 'prices'):
             check(member.raw(method, '/api/cluster/' + path)[0] == 403)
-
-
-def test_deleted_project(cloud):
-    with report.test('a deleted project keeps its usage and its last name, which is text in CSV'):
-        identity = Api(cloud, rank=0)
-        demo = project(cloud, 'demo')['id']
-        identity.ok(200, 'PATCH', '/v3/projects/' + demo, {'project': {'name': '=1+1'}})
-        until('it is renamed', lambda: 'id' in project(cloud, '=1+1'))
-        run(cloud, 'project', 'remove', demo, '--yes')
-        gone = project(cloud, '=1+1')
-        check(gone['deleted'] and gone['amounts']['requests'] == 11, gone)
-        rows = list(csv.DictReader(io.StringIO(run(cloud, 'usage', '--month', 'this', '--csv', '--project', '=1+1'))))
-        check({(row['project'], row['project_id']) for row in rows[-1:]} == {("'=1+1", demo)}, rows)
-        check(sum(float(row['cost']) for row in rows if row['meter'] == 'requests') == 5.5, rows)
-
-
-def main():
-    with Cloud() as cloud:
-        password = demo_password(cloud)
-        test_counts(cloud, password)
-        test_prices(cloud, password)
-        test_deleted_project(cloud)
-    report.exit()
-
-
-if __name__ == '__main__':
-    main()
+report.exit()
