@@ -18,6 +18,8 @@ int cmd_usage(int argc, char **argv);
 int cmd_login(int argc, char **argv);
 int cmd_project(int argc, char **argv);
 int cmd_user(int argc, char **argv);
+int cmd_exposure(int argc, char **argv);
+int cmd_encryption(int argc, char **argv);
 int cmd_target(int argc, char **argv);
 int cmd_protect(int argc, char **argv);
 int cmd_replication(int argc, char **argv);

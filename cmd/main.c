@@ -44,6 +44,8 @@ static const struct subcommand commands[] = {
     { "login", "let users log in by LDAP, Active Directory or OpenID Connect", cmd_login },
     { "project", "create a project, show what it owns, or remove it with all of that", cmd_project },
     { "user", "list the keys that a user has made, or hand them to the projects", cmd_user },
+    { "exposure", "report what is public, open, unused or not encrypted", cmd_exposure },
+    { "encryption", "encrypt all new data of a project, or of the whole cloud", cmd_encryption },
     { "target", "register outside S3 endpoints for backups and replication", cmd_target },
     { "protect", "keep backups of a project, or of the whole cloud, at a target", cmd_protect },
     { "replication", "compare a bucket with its replicas, or list the keys that failed", cmd_replication },

@@ -400,7 +400,7 @@ int admin_reset(struct identity *identity, struct admin_reset_options options, j
     identity_new_id(identity, reset_id);
     int rc = derive_secrets(identity, reset_id, &secrets);
     if (rc == 0)
-        rc = password_hash(identity->guard, slice_str(secrets.password), r.hash);
+        rc = rules_hash(identity, slice_str(secrets.password), r.hash);
     for (int i = 0; rc == 0 && i < COMMITS; i++)
         rc = commit_with_retries(&r);
     if (rc == 0 && r.needs_key)

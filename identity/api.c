@@ -7,6 +7,7 @@
 #include "base/http/forwarded.h"
 #include "base/text.h"
 #include "identity/api_target.h"
+#include "identity/key_use.h"
 #include "identity/policy.h"
 #include "identity/private.h"
 
@@ -226,7 +227,16 @@ void api_reply_list(struct identity *identity, struct http_request *rq, const ch
     size_t       count = json_array_size(array);
     struct slice path = http_quote(&rq->arena, rq->path, "/");
     const char  *next = NULL;
+    int          rc = api_flag(rq, "last_use") ? key_uses_show(identity, names, array) : 0;
 
+    if (rc) {
+        json_decref(array);
+        if (rc == -E_SYNTAX)
+            reply_error(identity, rq, 400, "'last_use' is for lists of users, application credentials and OS-EC2 credentials.");
+        else
+            reply_code(identity, rq, rc, "last use");
+        return;
+    }
     catalog_url(identity, rq, "keystone", base, sizeof base);
     const char *url = arena_printf(&rq->arena, "%s%.*s", base, SLICE_ARG(path));
     if (url == NULL)

@@ -10,6 +10,7 @@
 #include "base/base64.h"
 #include "base/counter.h"
 #include "identity/external.h"
+#include "identity/key_use.h"
 
 COUNTER(identity_tokens_checked, "Tokens checked.");
 COUNTER(identity_tokens_unsealed, "Tokens that were not in the cache.");
@@ -235,8 +236,10 @@ static const struct identity_context *valid(struct identity *identity, struct sl
 {
     const struct cached *c = look(identity, token);
 
-    if (c && c->code == 0 && (any || !c->context.limited || (rq && delegate_allows(identity, &c->context, rq))))
+    if (c && c->code == 0 && (any || !c->context.limited || (rq && delegate_allows(identity, &c->context, rq)))) {
+        key_use_note_token(identity, &c->token);
         return &c->context;
+    }
     counter_inc(identity_tokens_refused);
     return NULL;
 }

@@ -59,8 +59,7 @@ static int read_origin(struct identity *identity, struct arena *arena, const Rs_
     return 0;
 }
 
-static int read_key(struct identity *identity, struct arena *arena, const Rs__IdentityCredential *record,
-                    struct iam_key *ret)
+int iam_key_read(struct identity *identity, struct arena *arena, const Rs__IdentityCredential *record, struct iam_key *ret)
 {
     struct slice    blob = SLICE_NONE;
     struct ec2_blob ec2;
@@ -96,7 +95,7 @@ int iam_keys(struct identity *identity, struct arena *arena, const char *user_id
         return -ENOMEM;
     for (const struct mirror_record *o = NULL; (o = mirror_owned(&identity->model, MODEL_CREDENTIAL, user_id, o)) != NULL;) {
         const Rs__IdentityCredential *record = MIRROR_MESSAGE(o, Rs__IdentityCredential);
-        if (is_key_of(record, user_id, account) && read_key(identity, arena, record, &keys[count]) == 0)
+        if (is_key_of(record, user_id, account) && iam_key_read(identity, arena, record, &keys[count]) == 0)
             count++;
     }
     if (count > 1)
@@ -124,7 +123,7 @@ int iam_keys_made(struct identity *identity, struct arena *arena, const char *ma
     count = 0;
     for (const struct mirror_record *o = identity->model.first[MODEL_CREDENTIAL]; o && rc == 0; o = o->after)
         if (is_made_by(identity, MIRROR_MESSAGE(o, Rs__IdentityCredential), maker_id))
-            rc = read_key(identity, arena, MIRROR_MESSAGE(o, Rs__IdentityCredential), &keys[count++]);
+            rc = iam_key_read(identity, arena, MIRROR_MESSAGE(o, Rs__IdentityCredential), &keys[count++]);
     if (rc)
         return rc;
     qsort(keys, count, sizeof *keys, by_access);

@@ -4,6 +4,7 @@
 #include "base/counter.h"
 #include "base/words.h"
 #include "identity/external.h"
+#include "identity/key_use.h"
 #include "identity/passcode.h"
 
 COUNTER(identity_logins, "Tokens issued for a password.");
@@ -155,6 +156,7 @@ static int issue(struct identity *identity, const struct identity_login *login, 
     rc = token_seal(identity->ring, identity->env, token, ret_text);
     if (rc)
         return error_set(err, rc, "no token can be sealed");
+    key_use_note_token(identity, token);
     *ret_context = context;
     return 0;
 }
@@ -422,7 +424,7 @@ int identity_set_password(struct identity *identity, const char *user_id, struct
 
     if (password.size == 0 || password.size > IDENTITY_PASSWORD_MAX || mirror_key(key, "user/%s", user_id))
         return -E_LIMIT;
-    int rc = password_hash(identity->guard, password, hash);
+    int rc = rules_hash(identity, password, hash);
     if (rc)
         return rc;
     rc = txn_retry(store_password(identity, key, hash));

@@ -48,6 +48,7 @@ static const struct mirror_kind kinds[MODEL_KINDS] = {
     [MODEL_LIMIT] = { "limit/", &rs__identity_limit__descriptor, NULL, NULL },
     [MODEL_FAILURES] = { "failures/", &rs__identity_failures__descriptor, NULL, NULL },
     [MODEL_PASSCODES] = { "passcodes/", &rs__identity_passcodes__descriptor, NULL, NULL },
+    [MODEL_ENCRYPT] = { "encrypt/", &rs__identity_name__descriptor, NULL, NULL },
     [MODEL_ACCESS_RULE] = { "access_rule/", &rs__identity_access_rule__descriptor, "user_id", NULL },
     [MODEL_DIRECTORY] = { "directory/", &rs__identity_directory__descriptor, NULL, NULL },
     [MODEL_PROVIDER] = { "provider/", &rs__identity_provider__descriptor, NULL, NULL },

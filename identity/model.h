@@ -20,6 +20,7 @@
  *   failures/USER                          wrong passwords in a row
  *   passcodes/USER                         the last one-time code, and wrong codes in a row
  *   directory/DOMAIN provider/ID mapping/ID   where users log in elsewhere (external.h)
+ *   encrypt/cloud encrypt/PROJECT          whose new data is encrypted (encryption.h)
  *   iam/ID                                 users, groups, roles, policies and providers of AWS IAM (iam.h)
  *
  * What is returned is borrowed until the next wait of the task. */
@@ -37,7 +38,7 @@ enum model_kind {
     MODEL_GROUP, MODEL_MEMBER, MODEL_REGION, MODEL_SERVICE, MODEL_ENDPOINT, MODEL_ENDPOINT_GROUP, MODEL_ENDPOINT_FILTER,
     MODEL_POLICY, MODEL_DOMAIN_CONFIG, MODEL_TRUST, MODEL_APPLICATION, MODEL_ACCESS_RULE,
     MODEL_CONSUMER, MODEL_OAUTH_TOKEN, MODEL_REGISTERED_LIMIT, MODEL_LIMIT, MODEL_FAILURES,
-    MODEL_DIRECTORY, MODEL_PROVIDER, MODEL_MAPPING, MODEL_PASSCODES,
+    MODEL_DIRECTORY, MODEL_PROVIDER, MODEL_MAPPING, MODEL_PASSCODES, MODEL_ENCRYPT,
     MODEL_KINDS
 };
 

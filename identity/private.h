@@ -54,7 +54,7 @@ struct identity_caches {
     uint64_t           clock;
 };
 
-struct password_rules { uint32_t failures, lock_s, history; };   /* 0: no such rule. */
+struct password_rules { uint32_t failures, lock_s, history, length; };   /* 0: no such rule. */
 enum { PASSWORD_HISTORY_MAX = 24 };
 enum { PUBLIC_NAMES_MAX = 100 };
 
@@ -251,6 +251,7 @@ int login_by_federation(struct identity *identity, const char *user_id, char ret
 
 /* --- iam.c, iam_key.c --- */
 void iam_letters(struct identity *identity, char *out, size_t count);   /* Random ones, and digits; ends with a NUL. */
+int  iam_key_read(struct identity *identity, struct arena *arena, const Rs__IdentityCredential *record, struct iam_key *ret);
 /* Who an IAM user is now, as check_resolve() says it of Keystone's. */
 int  iam_resolve_user(struct identity *identity, const char *id, const char *account, struct identity_context *ret);
 
@@ -274,6 +275,8 @@ WAITS void rules_tell(struct identity *identity, const char *user_id, bool right
 /* The hash that goes is kept, in a copy of the record that gets another. -ENOMEM. */
 int        rules_keep(const struct identity *identity, struct arena *arena, Rs__IdentityUser *user, const char *old_hash);
 WAITS int  rules_judge(struct identity *identity, const char *user_id, struct slice password);   /* -EEXIST: it is one of the last. */
+/* Hashes every new password of a user. -E_LIMIT: it is too short. */
+WAITS int  rules_hash(struct identity *identity, struct slice password, char ret_hash[PASSWORD_HASH_MAX]);
 /* --- catalog.c: endpoint filters leave what the project may see. --- */
 const Rs__IdentityEndpointFilter *model_endpoint_filter(struct identity *identity, const char *project);
 const Rs__IdentityEndpointGroup  *model_endpoint_group(struct identity *identity, const char *id);

@@ -99,6 +99,7 @@ WAITS static int drop(struct identity *identity, const char *kind, const char *i
         return -ENOMEM;
     if (strcmp(kind, "project") == 0)
         retire_note(&s->w, note, id);
+    key_use_drop_of(&s->w, kind, domain, id);
     txn_require(&s->w, CONTROL_IF_EXISTS, 0, "%s/%s", kind, id);
     txn_require(&s->w, CONTROL_IF_EXISTS, 0, "name/%s/%s/%s", kind, domain, name);
     txn_drop(&s->w, CONTROL_DELETE, "%s/%s", kind, id);
@@ -308,6 +309,8 @@ int remove_project(struct identity *identity, const char *id)
         rc = sweep(identity, MODEL_ENDPOINT_FILTER, key_ends, id);
     if (rc == 0)
         rc = sweep(identity, MODEL_LIMIT, limit_of_project, id);
+    if (rc == 0)
+        rc = sweep(identity, MODEL_ENCRYPT, key_ends, id);
     if (rc == 0)
         rc = remove_given(identity, "project_id", id);
     if (rc == 0)

@@ -1,4 +1,4 @@
-/* identity/rules.c - what an operator asks of passwords, as rules of compliance do: "failures=6 lock=1800 history=5". Without any nothing is kept.
+/* identity/rules.c - what an operator asks of passwords, as rules of compliance do: "failures=6 lock=1800 history=5 length=12". Without any nothing is kept.
  *
  * After so many wrong passwords in a row a user is locked for so many seconds. That holds in the whole cloud, so the count is in the store. A password that a
  * user chooses is none of his last ones; an admin may set any. */
@@ -7,6 +7,8 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "base/typed.h"
+#include "base/utf8.h"
+#include "identity/password_length.h"
 #include "identity/resource.h"
 
 enum { FAILURES_MAX = 1000, LOCK_S = 1800, LOCK_S_MAX = 7 * 86400 };
@@ -25,6 +27,7 @@ int rules_parse(const char *text, struct password_rules *ret, struct error *err)
     struct password_rules rules = { .lock_s = LOCK_S };
     const struct { const char *name; uint32_t *value; uint32_t max; } words[] = {
         { "failures=", &rules.failures, FAILURES_MAX }, { "lock=", &rules.lock_s, LOCK_S_MAX }, { "history=", &rules.history, PASSWORD_HISTORY_MAX },
+        { "length=", &rules.length, PASSWORD_LEAST_MAX },
     };
 
     for (const char *at = text ? text : ""; *(at += strspn(at, " ,")); at += strcspn(at, " ,")) {
@@ -35,12 +38,24 @@ int rules_parse(const char *text, struct password_rules *ret, struct error *err)
             i++;
         if (i == sizeof words / sizeof words[0] || !parse_value(slice_from(word, strlen(words[i].name)), words[i].value == &rules.lock_s, &number) ||
             number == 0 || number > words[i].max)
-            return error_set(err, -E_SYNTAX, "password rules are failures=N (up to %d), lock=TIME (up to %d seconds) and history=N (up to %d), not '%.*s'", FAILURES_MAX,
-                             LOCK_S_MAX, PASSWORD_HISTORY_MAX, (int)word.size, (const char *)word.data);
+            return error_set(err, -E_SYNTAX, "password rules are failures=N (up to %d), lock=TIME (up to %d seconds), history=N (up to %d) and length=N (up to %d), not '%.*s'",
+                             FAILURES_MAX, LOCK_S_MAX, PASSWORD_HISTORY_MAX, PASSWORD_LEAST_MAX, (int)word.size, (const char *)word.data);
         *words[i].value = (uint32_t)number;
     }
     *ret = rules;
     return 0;
+}
+
+/* --- Length. --- */
+
+bool password_is_long_enough(const struct identity *identity, struct slice password)
+{
+    return utf8_count(password) >= identity->rules.length;
+}
+
+int rules_hash(struct identity *identity, struct slice password, char ret_hash[PASSWORD_HASH_MAX])
+{
+    return password_is_long_enough(identity, password) ? password_hash(identity->guard, password, ret_hash) : -E_LIMIT;
 }
 
 /* --- Failures. --- */

@@ -8,6 +8,7 @@
 #include "base/hex.h"
 #include "base/log.h"
 #include "identity/api_target.h"
+#include "identity/password_length.h"
 #include "identity/private.h"
 
 enum { PASSWORD_LENGTH = 24, KEY_KEEP_S = IAM_SESSION_MAX_S + 2 * TOKEN_KEY_SETTLE_S };
@@ -228,7 +229,7 @@ WAITS static int add_account(struct first *f, const char *name, const char *role
     Rs__IdentityUser user = RS__IDENTITY_USER__INIT;
     char             user_id[IDENTITY_ID_MAX], project_id[IDENTITY_ID_MAX], hash[PASSWORD_HASH_MAX];
 
-    int rc = password_hash(f->identity->guard, slice_str(password), hash);
+    int rc = rules_hash(f->identity, slice_str(password), hash);
     if (rc)
         return rc;
     identity_new_id(f->identity, user_id);
@@ -331,6 +332,8 @@ int setup_first(struct identity *identity, const struct identity_options *option
         return error_set(err, -ENOMEM, "out of memory");
     if (admin[0] == '\0' || strlen(admin) > IDENTITY_PASSWORD_MAX)
         return error_set(err, -E_LIMIT, "the admin password has 1 to %d bytes", IDENTITY_PASSWORD_MAX);
+    if (!password_is_long_enough(identity, slice_str(admin)))
+        return error_set(err, -E_LIMIT, "password-rules asks for an admin password of at least %u characters", identity->rules.length);
     struct first *f = calloc(1, sizeof *f);
     if (f == NULL)
         return error_set(err, -ENOMEM, "out of memory");

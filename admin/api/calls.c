@@ -30,6 +30,8 @@
 #include "admin/api/shutdown_calls.h"
 #include "admin/api/target_calls.h"
 #include "admin/projects/buckets.h"
+#include "admin/projects/encryption_calls.h"
+#include "admin/projects/exposure.h"
 #include "admin/projects/project_calls.h"
 #include "admin/projects/removal_job.h"
 #include "admin/projects/user_keys.h"
@@ -89,6 +91,9 @@ const struct admin_call admin_calls[] = {
     {POST("/users/keys", "/users/keys", user_keys_list), .members = {M("user", TEXT, 0), M("project", TEXT, 0), M("marker", TEXT, 0)}},
     {POST("/users/hand-over", "/users/hand-over", user_keys_hand_over),
      .members = {M("user", TEXT, ADMIN_REQUIRED), M("project", TEXT, 0), M("marker", TEXT, 0)}},
+    {GET("/exposure", "/exposure", exposure_call), .members = {M("unused_days", TEXT, 0), M("marker", TEXT, 0)}},
+    {GET("/encryption", NULL, encryption_call_show)},
+    {POST("/encryption", NULL, encryption_call_set), .members = {M("on", FLAG, ADMIN_REQUIRED), M("project", TEXT, 0)}},
     {GET("/top", "/top", top_call)},
     {GET(NULL, NULL, top_call_for_node), AT(NODE, "top"), .members = {M("tenants", FLAG, 0)}},
     {GET(NULL, NULL, top_call_sample), AT(NODE, "top-sample")},

@@ -2,16 +2,15 @@
 #include "admin/projects/user_keys.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
+#include "admin/projects/bucket_pages.h"
 #include "admin/proxy_call.h"
 #include "admin/services.h"
-#include "base/words.h"
 #include "identity/maker.h"
 #include "proxy/aws/bucket_access.h"
 #include "proxy/swift/made_keys.h"
 
-enum { PAGE_MS = 5000, STEP_MS = 20000, BUCKETS_AT_ONCE = 500, PAGE_ARENA_MAX = 64 * 1024 * 1024 };
+enum { PAGE_MS = 5000, STEP_MS = 20000, PAGE_ARENA_MAX = 64 * 1024 * 1024 };
 
 struct search {
     struct cloud *cloud;
@@ -19,9 +18,7 @@ struct search {
     const char *user;    /* NULL: every maker who is gone. */
     const char *project; /* NULL: all. */
     bool hands_over;
-    int64_t page_ends;
     json_t *keys;
-    const char *marker; /* "ACCOUNT/BUCKET": the next page begins behind it. NULL: this is the last. */
     struct error *err;
 };
 
@@ -131,8 +128,9 @@ static int visit_items(struct search *s, struct slice account, struct slice buck
     return 0;
 }
 
-WAITS static int visit_bucket(struct search *s, struct slice account, struct slice name)
+WAITS static int visit_bucket(void *search, struct slice account, struct slice name)
 {
+    struct search *s = search;
     struct object_service *objects = s->cloud->services->objects;
     struct config_changes changes = {0};
     struct container *bucket;
@@ -151,8 +149,9 @@ WAITS static int visit_bucket(struct search *s, struct slice account, struct sli
     return rc;
 }
 
-WAITS static int visit_account(struct search *s, struct slice account)
+WAITS static int visit_account(void *search, struct slice account)
 {
+    struct search *s = search;
     struct object_service *objects = s->cloud->services->objects;
     struct config_changes changes = {0};
     Rs__AccountConfig *config;
@@ -167,81 +166,7 @@ WAITS static int visit_account(struct search *s, struct slice account)
     return account_update(objects, account, &changes, cloud_deadline(s->cloud, STEP_MS), &s->arena, s->err);
 }
 
-/* Sets the marker if the page is 'full', or its time is over. */
-static int end_page_if_due(struct search *s, struct slice account, struct slice bucket, bool full)
-{
-    if (!full && env_now(s->cloud->env) < s->page_ends)
-        return 0;
-    s->marker = arena_printf(&s->arena, "%.*s/%.*s", SLICE_ARG(account), SLICE_ARG(bucket));
-    return s->marker ? 0 : -ENOMEM;
-}
-
-WAITS static int visit_buckets(struct search *s, struct slice account, struct slice after)
-{
-    struct row_range range = {.after = after, .limit = BUCKETS_AT_ONCE};
-    struct container_item *items;
-    uint32_t count = 0;
-    bool more = false;
-    int rc = account_list(s->cloud->services->objects, account, &range, cloud_deadline(s->cloud, STEP_MS),
-                          &s->arena, &items, &count, &more, s->err);
-
-    for (uint32_t i = 0; rc == 0 && !s->marker && i < count; i++) {
-        rc = visit_bucket(s, account, items[i].name);
-        if (rc == 0)
-            rc = end_page_if_due(s, account, items[i].name, more && i + 1 == count);
-    }
-    return rc;
-}
-
 /* --- Pages --- */
-
-struct accounts {
-    struct search *search;
-    const char **names; /* NULL: they are only counted. */
-    size_t count;
-    bool failed;
-};
-
-static void add_accounts(void *arg, const struct identity_project *project)
-{
-    static const char *const prefixes[] = {"AUTH_", "SERVICE_"};
-    struct accounts *a = arg;
-
-    if (a->search->project && strcmp(a->search->project, project->id) != 0)
-        return;
-    for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++, a->count++)
-        if (a->names) {
-            a->names[a->count] = arena_printf(&a->search->arena, "%s%s", prefixes[i], project->id);
-            a->failed |= !a->names[a->count];
-        }
-}
-
-WAITS static int visit_accounts(struct search *s, struct slice marker)
-{
-    struct accounts a = {.search = s};
-    struct slice first = slice_cut(&marker, '/');
-    int rc = 0;
-
-    identity_each_project(s->cloud->services->identity, add_accounts, &a);
-    a = (struct accounts){.search = s, .names = arena_array(&s->arena, const char *, a.count + 1)};
-    if (a.names)
-        identity_each_project(s->cloud->services->identity, add_accounts, &a);
-    if (!a.names || a.failed)
-        return -ENOMEM;
-    qsort(a.names, a.count, sizeof *a.names, texts_compare);
-    for (size_t i = 0; rc == 0 && !s->marker && i < a.count; i++) {
-        struct slice account = slice_str(a.names[i]);
-        int order = slice_compare(account, first);
-
-        if (order > 0)
-            rc = visit_account(s, account);
-        if (rc == 0 && order > 0)
-            rc = end_page_if_due(s, account, SLICE(""), false);
-        if (rc == 0 && order >= 0 && !s->marker)
-            rc = visit_buckets(s, account, order == 0 ? marker : SLICE_NONE);
-    }
-    return rc;
-}
 
 /* A deleted user has only an ID: 32 hex digits, or that of an IAM user or role. */
 static bool looks_like_id(const char *text)
@@ -278,14 +203,21 @@ WAITS static int answer_page(struct search *s, const json_t *request, json_t **r
     if (rc)
         return rc;
     arena_init(&s->arena, PAGE_ARENA_MAX);
-    s->page_ends = cloud_deadline(s->cloud, PAGE_MS);
     s->keys = json_array();
     rc = read_search(s, request);
+    struct bucket_page page = {s->cloud,
+                               &s->arena,
+                               s->project,
+                               cloud_deadline(s->cloud, PAGE_MS),
+                               .account = visit_account,
+                               .bucket = visit_bucket,
+                               .arg = s,
+                               .err = s->err};
     if (rc == 0 && !marker.size)
         rc = visit_access_keys(s);
     if (rc == 0)
-        rc = visit_accounts(s, marker);
-    if (rc == 0 && !(*ret_answer = json_pack("{s:O, s:s?}", "keys", s->keys, "marker", s->marker)))
+        rc = bucket_page_visit(&page, marker);
+    if (rc == 0 && !(*ret_answer = json_pack("{s:O, s:s?}", "keys", s->keys, "marker", page.marker)))
         rc = -ENOMEM;
     json_decref(s->keys);
     arena_done(&s->arena);

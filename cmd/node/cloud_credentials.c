@@ -21,6 +21,7 @@
 #include "cluster/members/cluster_members.h"
 #include "cluster/ring_file.h"
 #include "identity/admin_reset.h"
+#include "identity/password_length.h"
 
 enum { OPENRC_MAX = 4096, PASSWORD_LETTERS = 24, TURN_MS = 200 };
 
@@ -312,6 +313,8 @@ WAITS static int reset_admin(struct cloud *cloud, struct error *err)
         return rc == -ENOENT ? 0 : error_set(err, rc, "control store: %s", error_text(rc));
     const char *user = arena_str(&cloud->arena, slice_str(identity_user_id(cloud->services->identity, "admin")));
     const char *password = read_password(cloud, "openrc"), *url = service_url(cloud, RANK_IDENTITY, "/v3");
+    if (password && !password_is_long_enough(cloud->services->identity, slice_str(password)))
+        password = NULL;
     if (!password && (password = random_password(cloud)) != NULL && url)
         rc = write_user(cloud, "openrc", "admin", "admin", password, url, err);
     if (rc || !user || !password || !url)

@@ -17,12 +17,18 @@
 #include "proxy/object_job/object_job.h"
 #include "proxy/s3/lifecycle_work.h"
 #include "proxy/s3/log_work.h"
+#include "identity/encryption.h"
 #include "proxy/s3/notifier.h"
 #include "proxy/swift/swift.h"
 
 static bool all_upgraded(void *cloud)
 {
     return cluster_at_least(cloud, RELEASE_0_6);
+}
+
+static bool must_encrypt(void *identity, struct slice account)
+{
+    return encryption_covers_account(identity, account);
 }
 
 static int start_service(struct cloud_loop *loop, void *err)
@@ -42,6 +48,8 @@ static int start_service(struct cloud_loop *loop, void *err)
                                              .index_ring_ctx = loop,
                                              .all_upgraded = all_upgraded,
                                              .all_upgraded_ctx = cloud,
+                                             .must_encrypt = must_encrypt,
+                                             .must_encrypt_ctx = cloud->services->identity,
                                              .events = loop->events,
                                              .first = cloud->loop[0].objects,
                                              .keys = cloud->services->object_keys};

@@ -2,6 +2,7 @@
 #include "compute/recycle/private.h"
 #include "compute/network/saved/saved_port.h"
 #include "compute/server/life/life.h"
+#include "proxy/block/api/disk_copy.h"
 
 enum { GIB_SHIFT = 30, ENTRY_BYTES_MAX = CONTROL_VALUE_MAX - 1024, PORTS_BYTES_MAX = CONTROL_VALUE_MAX / 2 };
 
@@ -41,13 +42,15 @@ WAITS static int keep_shelved_disk(struct work *w)
 
 /* --- The entry. --- */
 
-/* -ENOENT: the disk does not exist. */
+/* -ENOENT: the disk does not exist, or is half a copy of its image. */
 WAITS static int add_own_disk(struct work *w, Rs__BinEntry *entry, Rs__NovaDisk *d)
 {
     Rs__BinDisk *disk = record_new(w->arena, &rs__bin_disk__descriptor);
     struct disk_info info;
     int rc = disk ? read_disk(w, d->disk_id, &info) : -ENOMEM;
 
+    if (rc == 0 && info.key.size && d->state == RS__NOVA_PART_STATE__NOVA_WANTED)
+        rc = disk_check_copied(w->nova->options.disks, d->disk_id, life_deadline(w), w->err);
     if (rc == -ENOENT && d->boot_index == 0 && w->s->shelved_image[0]) {
         d->disk_id = w->s->shelved_image;
         d->state = RS__NOVA_PART_STATE__NOVA_ATTACHED;

@@ -30,6 +30,14 @@ static const char *owner(struct identity *identity, const struct identity_contex
     return record ? ((const Rs__IdentityUser *)record)->id : NULL;
 }
 
+WAITS static void reply_password_code(struct identity *identity, struct http_request *rq, int rc, const char *what)
+{
+    if (rc == -E_LIMIT)
+        reply_error(identity, rq, 400, "The password must have at least %u characters.", identity->rules.length);
+    else
+        reply_code(identity, rq, rc, what);
+}
+
 /* The hash of the password that was given, if one was. */
 WAITS static bool read_password(struct change *c, bool *ret_given)
 {
@@ -45,9 +53,9 @@ WAITS static bool read_password(struct change *c, bool *ret_given)
     *ret_given = password.size > 0;
     if (password.size == 0)
         return true;
-    int rc = hash ? password_hash(c->identity->guard, password, hash) : -ENOMEM;
+    int rc = hash ? rules_hash(c->identity, password, hash) : -ENOMEM;
     if (rc)
-        reply_code(c->identity, c->rq, rc, "user");
+        reply_password_code(c->identity, c->rq, rc, "user");
     else
         RECORD(c, Rs__IdentityUser)->password_hash = hash;
     return rc == 0;
@@ -152,7 +160,7 @@ WAITS static void change_password(struct identity *identity, struct http_request
     if (rc == 0)
         rc = identity_set_password(identity, who->user_id, new);
     if (rc) {
-        reply_code(identity, rq, rc, "password");
+        reply_password_code(identity, rq, rc, "password");
         return;
     }
     login_reply_renewed(identity, rq, who->user_id, who->methods);

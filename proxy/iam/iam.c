@@ -62,6 +62,7 @@ static const struct aws_operation operations[] = {
     OP(UpdateOpenIDConnectProviderThumbprint, iam_update_thumbprints, PROVIDER),
 
     OP(GetAccountSummary, iam_summary, KINDS),
+    OP(GenerateCredentialReport, iam_generate_report, KINDS), OP(GetCredentialReport, iam_get_report, KINDS),
 
     OP(GetLoginProfile, iam_no_login_profile, USER), OP(DeleteLoginProfile, iam_no_login_profile, USER),
     OP(ListMFADevices, iam_list_none, USER), OP(ListSigningCertificates, iam_list_none, USER),
@@ -74,7 +75,7 @@ static const struct aws_operation operations[] = {
     /* Not built: 501. */
 #define NOT(operation) { .name = #operation }
     NOT(GetAccountAuthorizationDetails), NOT(SimulateCustomPolicy), NOT(SimulatePrincipalPolicy),
-    NOT(GetContextKeysForCustomPolicy), NOT(GetContextKeysForPrincipalPolicy), NOT(GenerateCredentialReport), NOT(GetCredentialReport),
+    NOT(GetContextKeysForCustomPolicy), NOT(GetContextKeysForPrincipalPolicy),
     NOT(GenerateServiceLastAccessedDetails), NOT(GetServiceLastAccessedDetails),
     NOT(CreateAccountAlias), NOT(DeleteAccountAlias),
     NOT(CreateLoginProfile), NOT(UpdateLoginProfile), NOT(ChangePassword),

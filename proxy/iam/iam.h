@@ -142,6 +142,9 @@ WAITS int iam_update_key(struct aws_call *c);
 WAITS int iam_delete_key(struct aws_call *c);
 WAITS int iam_list_keys(struct aws_call *c);
 WAITS int iam_get_key_use(struct aws_call *c);
+/* iam_report.c */
+WAITS int iam_generate_report(struct aws_call *c);
+WAITS int iam_get_report(struct aws_call *c);
 /* iam_check.c */
 WAITS int iam_check_policy(struct aws_call *c);
 /* iam_provider.c */

@@ -231,10 +231,17 @@ static struct slice element(struct slice document, const char *open, const char 
     return end ? slice_of(document.data, (size_t)(end - document.data)) : SLICE_NONE;
 }
 
+static bool must_encrypt(const struct container *container)
+{
+    const struct object_service_options *o = container->service ? &container->service->options : NULL;
+
+    return o && o->must_encrypt && o->must_encrypt(o->must_encrypt_ctx, container->account);
+}
+
 struct default_encryption container_encryption(const struct container *container)
 {
     struct slice              document = container_document(container, SLICE("encryption")), algorithm;
-    struct default_encryption e = { .kind = ENCRYPTION_NONE };
+    struct default_encryption e = { .kind = must_encrypt(container) ? ENCRYPTION_S3 : ENCRYPTION_NONE };
 
     if (!document.size)
         return e;

@@ -43,6 +43,7 @@ static int container_new(struct object_service *s, const uint8_t *id, const stru
     if (!c)
         return error_set(err, -ENOMEM, "out of memory");
     c->refs = 1;
+    c->service = s;
     c->config = rs__container_config__unpack(NULL, row->value->meta.len, row->value->meta.data);
     c->policy = c->config ? service_policy_index(s, c->config->policy) : NULL;
     c->data_policy = c->policy && c->config->data_policy ? service_policy_index(s, c->config->data_policy - 1) : c->policy;

@@ -76,6 +76,8 @@ struct object_service_options {
     uint64_t           share_size_min;       /* 0: SHARE_SIZE_MIN. */
     bool (*all_upgraded)(void *ctx);     /* Does every node run release 0.6 or later? NULL: yes. */
     void              *all_upgraded_ctx;
+    bool (*must_encrypt)(void *ctx, struct slice account);   /* Whatever its containers say. NULL: no account must. */
+    void              *must_encrypt_ctx;
 };
 /* -EINVAL: no policies. -ENOMEM. */
 int object_service_new(const struct object_service_options *options, struct object_service **ret_service,
@@ -172,6 +174,7 @@ struct container {
     bool                 flowed;              /* They did, as the next two say. */
     uint64_t             flowed_count, flowed_bytes;
     uint64_t             cut;                 /* Not 0: it is a view of this cut (cut.h), and only for reading. */
+    const struct object_service *service;     /* That opened it; NULL: it is only a configuration. */
 };
 struct container *container_ref(struct container *container);
 struct container *container_unref(struct container *container);   /* Accepts NULL; returns NULL. */
@@ -350,7 +353,7 @@ struct put_encryption {
     bool                    bucket_key;
 };
 int object_put_encrypt(struct object_put *put, const struct put_encryption *encryption, struct error *err);
-/* What its document "encryption" asks for. */
+/* What its document "encryption" asks for, and at least ENCRYPTION_S3 in an account that must encrypt. */
 struct default_encryption {
     enum encryption_kind kind;
     struct slice         key_id;             /* ENCRYPTION_KMS: as it was given; empty: none was. */

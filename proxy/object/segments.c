@@ -39,7 +39,7 @@ int segments_follow_encryption(struct object_service *service, struct slice acco
     if (segments_owner(name).size == name.size)
         return 0;
     int rc = open_if_present(service, account, segments_owner(name), deadline, &owner, err);
-    if (owner && container_encryption(owner).kind != ENCRYPTION_NONE)
+    if (owner && container_document(owner, ENCRYPTION_DOCUMENT).size)
         rc = open_if_present(service, account, name, deadline, &segments, err);
     if (segments) {
         const struct meta_change document = {ENCRYPTION_DOCUMENT,

@@ -3,7 +3,7 @@
 #include "proxy/object/replication.h"
 #include "proxy/s3/config.h"
 #include "proxy/s3/docs.h"
-#include "proxy/aws/policy.h"
+#include "proxy/s3/public.h"
 #include "proxy/aws/xml.h"
 
 enum { STATE_DOCUMENT_MAX = 64 * 1024 };
@@ -138,46 +138,17 @@ int s3_put_bucket_acl(struct s3_call *c, struct container *container, void *arg)
 
 /* --- Is the bucket public? --- */
 
-/* Whether an ACL of the Swift API, the container's or its account's, admits everybody. */
-WAITS static int public_in_swift(struct s3_call *c, const struct container *container, bool *ret_public)
-{
-    const Rs__ContainerConfig *config = container->config;
-    Rs__AccountConfig         *account;
-    int                        rc = account_settings(c->os, container->account, s3_deadline(c), c->arena, &account, &c->err);
-
-    if (rc)
-        return rc;
-    *ret_public = guard_list_is_public(s3_pb(config->read_acl)) || guard_list_is_public(s3_pb(config->write_acl)) ||
-                  (account->acl.len && memmem(account->acl.data, account->acl.len, "\"*:*\"", 5));
-    return 0;
-}
-
 int s3_get_bucket_policy_status(struct s3_call *c, struct container *container, void *arg)
 {
-    struct slice   document = container_document(container, S3_DOC_POLICY);
-    const Rs__Acl *acl = s3_bucket_acl(c, container);
-    struct public_access_block block = guard_public_block(container->config);
-    struct s3_policy *policy;
-    struct arena   arena;
-    struct text    xml = { .limit = S3_REPLY_MAX };
-    bool           is_public = false;
-    int            rc = acl ? public_in_swift(c, container, &is_public) : -ENOMEM;
+    struct text xml = { .limit = S3_REPLY_MAX };
+    unsigned    ways;
+    int         rc = bucket_public_ways(c->os, container, s3_deadline(c), c->arena, &ways, &c->err);
 
     (void)arg;
     if (rc)
         return rc;
-    is_public = (is_public || s3_acl_is_public(acl)) && guard_public_acls_count(container->config);
-    if (document.size) {
-        arena_init(&arena, S3_POLICY_ARENA_BYTES);
-        rc = s3_policy_parse(&arena, document, container->name, &policy, &c->err);
-        if (rc == 0 && !block.restrict_buckets)
-            is_public = is_public || s3_policy_is_public(policy);
-        arena_done(&arena);
-        if (rc)
-            return rc < 0 ? rc : -E_CORRUPT;
-    }
     xml_begin(&xml, "PolicyStatus");
-    xml_leaf_bool(&xml, "IsPublic", is_public);
+    xml_leaf_bool(&xml, "IsPublic", ways != 0);
     xml_close(&xml, "PolicyStatus");
     return s3_reply_document(c, &xml);
 }

@@ -3,6 +3,7 @@
 
     tests/bench/object_bench.py swift    both storage policies through the Swift API
     tests/bench/object_bench.py s3       the S3 API beside the Swift API
+    tests/bench/object_bench.py encryption    without and with `ringstack encryption on`
 
 Prints one JSON line per measurement, then a table on stderr. Environment:
     T            seconds per measurement (8)
@@ -20,7 +21,7 @@ from pathlib import Path
 
 from testkit.cloud import PASSWORD, PROGRAM, Cloud
 
-SIZES = {'swift': '4k 64k 1m 16m 128m', 's3': '4k 16m'}
+SIZES = {'swift': '4k 64k 1m 16m 128m', 's3': '4k 16m', 'encryption': '4k 1m 16m'}
 LARGE_OBJECTS_MAX = {'16m': '96', '128m': '32'}   # Bounds the disk space of a run.
 
 
@@ -32,6 +33,12 @@ def targets(cloud, api):
     """Yields a label and the options that select that server and container."""
     url, pid = 'http://127.0.0.1:%d' % (cloud.base + 1), '--pid=%d' % cloud.process.process.pid
     swift = ['--auth-url', url + '/auth/v1.0', '--user', 'admin:admin', '--key', PASSWORD, pid]
+    if api == 'encryption':
+        for state in 'off', 'on':
+            subprocess.run([PROGRAM, 'encryption', state, '--all', '--data', cloud.data], check=True,
+                           capture_output=True)
+            yield 'encryption ' + state, swift
+        return
     yield 'ringstack replicated-3', swift
     if api == 's3':
         keys = dict(re.findall(r"(\w+)='?([^'\n]*)", Path(cloud.data, 's3.env').read_text()))

@@ -47,7 +47,8 @@ COMMANDS = {
         ring dispersion; ring lookup AUTH_{project}/full/0; rebalance status; repair status; repair lost; scrub status;
         cluster volume-backup list far --recovery-key {dir}/key; cluster backup {dir}/dump; cluster backups --now;
         cluster recovery-key check {dir}/key; ring pause; ring resume; ring limit none; repair pause; repair resume;
-        scrub pause; scrub resume; user hand-over {user}; project remove {spare} --yes''',
+        scrub pause; scrub resume; user hand-over {user}; exposure; encryption status;
+        encryption on --project {spare}; encryption off --project {spare}; project remove {spare} --yes''',
     'offline': '''version; policy list; policy check cluster:change --role admin; inspect drive {drive};
         inspect device {drive}; inspect containers {drive}; inspect disks {drive}; inspect journal {drive}/journal'''}
 QUERIES = {'/usages': '?project_id={project}', '/allocation_candidates': '?resources=VCPU:1',

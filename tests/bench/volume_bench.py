@@ -5,6 +5,7 @@
 
 If RBD_REPLICATED or RBD_EC is the NBD URI of a 4 GiB RBD image, which is overwritten (PEER_PIDS: Ceph's processes),
 each round of a case is followed by one on RBD. CASES names sections of the job file.
+ENCRYPTION=1 follows each round with one on a volume that was made under `ringstack encryption on`.
 With NODES=3 the fio jobs go to the first of three nodes with two drives each, which needs root. GIB: volume size (4).
 Prints one JSON line a case, with the medians of its rounds. Figures of docs/performance.md."""
 import contextlib
@@ -16,7 +17,7 @@ import sys
 import time
 
 from testkit.cinder import Api
-from testkit.cloud import TOP, Cloud, check, payload
+from testkit.cloud import PROGRAM, TOP, Cloud, check, payload
 from testkit.lab import Lab
 from testkit.nbd_client import Disk
 
@@ -70,6 +71,11 @@ def compare(cloud, api, pids, policy):
     api.ok(200, 'POST', '/types', {'volume_type': {'name': policy, 'extra_specs': {'ringstack:storage_policy': policy}}})
     volume = api.volume(size=SIZE_GIB, volume_type=policy)['id']
     targets = {'ringstack': ('nbd+unix:///%s?socket=%s/nbd.sock' % (volume, cloud.data), pids)}
+    if os.environ.get('ENCRYPTION'):
+        subprocess.run([PROGRAM, 'encryption', 'on', '--all', '--data', cloud.data], check=True, capture_output=True)
+        encrypted = api.volume(size=SIZE_GIB, volume_type=policy)
+        check(encrypted['encrypted'], encrypted)
+        targets['encrypted'] = ('nbd+unix:///%s?socket=%s/nbd.sock' % (encrypted['id'], cloud.data), pids)
     if RBD[policy]:
         targets['rbd'] = (RBD[policy], [int(pid) for pid in os.environ.get('PEER_PIDS', '').split()])
     for target in targets.values():

@@ -115,7 +115,7 @@ def test_readmes_name_files_that_exist():
 def test_each_promise_names_a_test_on_each_path():
     section = (TOP / 'docs/design/reliability.md').read_text().split('## Promises against paths')[1].split('\n## ')[0]
     cells = re.findall(r'\| `(\w+)`: (.*?) (?=\|)', section)
-    check(len(cells) == 6 * 9)
+    check(len(cells) == 6 * 9 + 6)
     for name, case in cells:
         file, = [*TOP.glob(f'tests/api/*/{name}_test.py'), *TOP.glob(f'tests/web/{name}_test.py')]
         check(re.search(r"""(['"]|def )""" + re.escape(case), file.read_text()), (name, case))

@@ -73,9 +73,23 @@ static void history__keeps_users_from_their_last_passwords(struct ks *f)
     assert_int_equal(change(f, path, "e", "d"), 204);
 }
 
+WAITS static void length__holds_wherever_a_password_is_set(struct ks *f)
+{
+    const char *user = PATH("/v3/users/%s", ks_id(f, "users", "demo")), *path = PATH("%s/password", user);
+
+    assert_int_equal(ks_status(f, f->token, "PATCH", user, "{\"user\":{\"password\":\"old\"}}"), 200);
+    restart(f, "length=4");
+    assert_int_equal(login(f, "old"), 201);
+    assert_int_equal(ks_status(f, f->token, "POST", "/v3/users", "{\"user\":{\"name\":\"n\",\"password\":\"abc\"}}"), 400);
+    assert_int_equal(ks_status(f, f->token, "PATCH", user, "{\"user\":{\"password\":\"abc\"}}"), 400);
+    assert_int_equal(identity_set_password(f->identity, ks_id(f, "users", "demo"), SLICE("abc")), -E_LIMIT);
+    assert_int_equal(change(f, path, "old", "\xc3\xa4\xc3\xb6\xc3\xbc"), 400);   /* Characters count, not bytes. */
+    assert_int_equal(change(f, path, "old", "abcd"), 204);
+}
+
 static void rules__of_an_operator(void **state)
 {
-    static const char *const bad[] = { "failures", "failures=", "failures=0", "failures=1001", "lock=x", "history=25", "others=1", "failures=3;lock=1" };
+    static const char *const bad[] = { "failures", "failures=", "failures=0", "failures=1001", "lock=x", "history=25", "length=25", "others=1", "failures=3;lock=1" };
     struct password_rules    rules;
     struct error             err;
 
@@ -92,6 +106,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         KS_TEST(lock__after_failures_in_a_row),
         KS_TEST(history__keeps_users_from_their_last_passwords),
+        KS_TEST(length__holds_wherever_a_password_is_set),
         cmocka_unit_test(rules__of_an_operator),
     };
     log_set_level(LOG_ERROR);

@@ -10,6 +10,7 @@
 #include "compute/network/launch_port.h"
 #include "compute/network/way_out.h"
 #include "compute/server/hypervisor/guest_pci.h"
+#include "proxy/block/api/disk_copy.h"
 #include "proxy/block/api/lazy_restore.h"
 
 struct fake_cloud fake;
@@ -696,6 +697,13 @@ int disk_create(struct disk_service *s, const struct disk_id *id, const struct d
     if (shape->parent)
         snprintf(d->of, sizeof d->of, "%s", name_of(shape->parent));
     DONE();
+}
+
+int cinder_disk_encrypt_image(struct cinder *cinder, const char *disk_id, const struct disk_shape *shape, const struct disk_id *image,
+                              int64_t deadline, struct error *err)
+{
+    (void)cinder, (void)disk_id, (void)shape, (void)image, (void)deadline;
+    return error_set(err, -ENOSYS, "no project of this world must encrypt");
 }
 
 int disk_delete(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct error *err)

@@ -49,13 +49,16 @@ def users(site):
     browser.fill(name=name, password='one', repeated='other', email='ann@example.org', project='demo')
     browser.send()
     browser.sees('The two passwords differ')
-    browser.fill(repeated='one', role='admin')
+    browser.fill(password='seven 7', repeated='seven 7')
+    browser.send()
+    browser.sees('fewer than 8 characters')
+    browser.fill(password='eight 88', repeated='eight 88', role='admin')
     refuse(browser, 2)
     check(not site.api.named('identity', '/users', name))
     browser.fill(role='member')
     browser.submit()
     user = site.api.named('identity', '/users', name)
-    check(user['email'] == 'ann@example.org' and can_log_in(site, name, 'one'), user)
+    check(user['email'] == 'ann@example.org' and can_log_in(site, name, 'eight 88'), user)
     check(roles_on(site, user['default_project_id'], user['id']) == {'member', 'reader'})
     browser.act(name, '@users.edit')
     browser.fill(name=renamed, description='<i>', project='None')
@@ -96,9 +99,9 @@ def default_project_and_blanks(site):
     browser, demo = site.browser, site.api.named('identity', '/projects', 'demo')['id']
     browser.open('users')
     browser.press('@users.create')
-    browser.fill(password='one', repeated='one', name='\u00a0space \n')
+    browser.fill(password='eight 88', repeated='eight 88', name='\u00a0space \n')
     browser.row('space')
-    check(can_log_in(site, 'space', 'one'))
+    check(can_log_in(site, 'space', 'eight 88'))
     user = site.api.named('identity', '/users', 'space')['id']
     browser.act('space', '@users.edit')
     browser.fill(project='demo', role='member')
@@ -442,14 +445,23 @@ def password(site):
     browser.sees('Choose a project')
     browser.open('account')
     browser.press('@account.password')
-    browser.fill(current='wrong', password='second', repeated='second')
+    browser.fill(current='wrong', password='the second', repeated='the second')
     browser.send()
     browser.sees('The current password is wrong')
     browser.fill(current='first')
     browser.submit()
-    check(can_log_in(site, name, 'second') and not can_log_in(site, name, 'first'))
+    check(can_log_in(site, name, 'the second') and not can_log_in(site, name, 'first'))
     site.until('a new session', lambda: site.api.send(
         'GET', 'identity', '/auth/tokens', None, {'X-Subject-Token': browser.token()})[0] == 200)
+
+
+def exposure(site):
+    browser, name = site.browser, awkward('idle')
+    browser.open('exposure')
+    browser.sees('Admins without a second factor')
+    make(site, 'user', name)
+    browser.press('@exposure.again')
+    browser.sees(name)
 
 
 def step_now():
@@ -517,18 +529,19 @@ def own_second_factor(site):
     check(not can_log_in(site, name, 'one'))
 
     browser.press('@account.password')
-    browser.fill(current='one', code=passcode(key, step), password='two', repeated='two')
+    browser.fill(current='one', code=passcode(key, step), password='number two', repeated='number two')
     browser.submit()
     browser.press('@account.removeFactor')
-    browser.fill(current='two', code=passcode(key, step))
+    browser.fill(current='number two', code=passcode(key, step))
     browser.send()
     browser.sees('one-time code is wrong')
     site.until('the next code', lambda: step_now() > step)
     browser.fill(code=passcode(key))
     browser.submit()
-    check(can_log_in(site, name, 'two') and not keys_of(site, user))
+    check(can_log_in(site, name, 'number two') and not keys_of(site, user))
 
 
 if __name__ == '__main__':
     main([users, default_project_and_blanks, groups, projects, project_removal, roles, quotas, flavors, volume_types,
-          image_properties, client_settings, credentials, password, second_factor, own_second_factor], '--no-compute')
+          image_properties, exposure, client_settings, credentials, password, second_factor, own_second_factor],
+         '--no-compute')

@@ -127,8 +127,7 @@ WAITS static int restore_version(void *ctx, struct bucket_version *version, stru
         restore_add_note(br->attempt->arena, br->record, "%.*s: " BUCKET_STANDS_IN ".", SLICE_ARG(v->name));
     version->source.within_quota = true;
     rc = br->record->in_place ? overwrite_object(br, version, keyless, arena, err)
-                              : stored_version_place(br->cloud->services->objects, br->container, v,
-                                                     version->newest, version->source, err);
+                              : bucket_restore_place(br, version, arena, err);
     job->unchanged += rc == -EALREADY;
     job->newer += rc == -EEXIST;
     job->restored += rc == 0;

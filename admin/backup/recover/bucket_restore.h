@@ -72,6 +72,9 @@ WAITS int bucket_restore_adapt_version(struct bucket_restore *br, const Rs__Prot
 /* bucket_restore_seal.c: as stored_version_put(), within the quota and under the bucket's default encryption. */
 WAITS int bucket_restore_put(struct bucket_restore *br, struct container *to, struct bucket_version *version,
                              struct arena *arena, struct error *err);
+/* As stored_version_place(), for a copy. A plain version stays plain, unless the project must encrypt. */
+WAITS int bucket_restore_place(struct bucket_restore *br, struct bucket_version *version, struct arena *arena,
+                               struct error *err);
 
 /* bucket_restore_segments.c. Gives a Swift large object its segments, and makes the version and its bytes name them.
  * -ENODATA: the large object would not be whole. */

@@ -81,21 +81,29 @@ static int seal_version(struct object_service *objects, const struct container *
     return rc;
 }
 
-int bucket_restore_put(struct bucket_restore *br, struct container *to, struct bucket_version *version,
-                       struct arena *arena, struct error *err)
+WAITS static int write_version(struct bucket_restore *br, struct container *to,
+                               const struct bucket_version *version, struct stored_source source, bool places,
+                               struct error *err)
 {
     struct object_service *objects = br->cloud->services->objects;
-    struct container rules = *to;
 
-    if (container_encryption(to).kind == ENCRYPTION_NONE) /* A bucket's encryption covers its segments. */
-        rules.config = br->container->config;
-    struct put_encryption how = {.kind = container_encryption(&rules).kind};
-    uint64_t since_us = (uint64_t)br->record->created_at;
+    return places ? stored_version_place(objects, to, &version->stored, version->newest, source, err)
+                  : stored_version_put(objects, to, &version->stored, (uint64_t)br->record->created_at,
+                                       source, err);
+}
+
+/* 'rules' says which encryption the version needs. */
+WAITS static int write_sealed(struct bucket_restore *br, struct container *to, const struct container *rules,
+                              struct bucket_version *version, bool places, struct arena *arena,
+                              struct error *err)
+{
+    struct object_service *objects = br->cloud->services->objects;
+    struct put_encryption how = {.kind = container_encryption(rules).kind};
     struct stored_version *v = &version->stored;
 
     version->source.within_quota = true;
-    if (v->meta->encryption || how.kind == ENCRYPTION_NONE)
-        return stored_version_put(objects, to, v, since_us, version->source, err);
+    if (v->meta->encryption || v->meta->delete_marker || how.kind == ENCRYPTION_NONE)
+        return write_version(br, to, version, version->source, places, err);
     if (v->parts && v->meta->first_upload.len != UPLOAD_ID_BYTES)
         return error_set(err, -E_CORRUPT, "the record of a version is damaged");
     struct sealing *s = arena_new(arena, struct sealing);
@@ -106,7 +114,7 @@ int bucket_restore_put(struct bucket_restore *br, struct container *to, struct b
     if ((s->pieces = arena_array(arena, struct piece, s->count + 1)) == NULL)
         return -ENOMEM;
     int rc = how.kind == ENCRYPTION_KMS
-                 ? kms_restored_object_new_key(br->cloud->services->kms, br->record->project_id, &rules,
+                 ? kms_restored_object_new_key(br->cloud->services->kms, br->record->project_id, rules,
                                                v->name, arena, &how, err)
                  : 0;
     if (rc > 0)
@@ -114,11 +122,30 @@ int bucket_restore_put(struct bucket_restore *br, struct container *to, struct b
     if (rc == 0)
         rc = seal_version(objects, to, &how, v, s, arena, err);
     if (rc == 0)
-        rc = stored_version_put(objects, to, v, since_us, (struct stored_source){seal_next_frame, s, true},
-                                err);
+        rc = write_version(br, to, version, (struct stored_source){seal_next_frame, s, true}, places, err);
     for (size_t i = 0; i < s->count; i++)
         seal_done(s->pieces[i].seal);
     if (how.given_key)
         crypt_wipe((struct crypt_key *)how.given_key);
     return rc;
+}
+
+int bucket_restore_put(struct bucket_restore *br, struct container *to, struct bucket_version *version,
+                       struct arena *arena, struct error *err)
+{
+    struct container rules = *to;
+
+    if (!container_document(to, SLICE("encryption")).size) /* A bucket's encryption covers its segments. */
+        rules.config = br->container->config;
+    return write_sealed(br, to, &rules, version, false, arena, err);
+}
+
+int bucket_restore_place(struct bucket_restore *br, struct bucket_version *version, struct arena *arena,
+                         struct error *err)
+{
+    Rs__ContainerConfig no_default = RS__CONTAINER_CONFIG__INIT;
+    struct container rules = *br->container;
+
+    rules.config = &no_default;
+    return write_sealed(br, br->container, &rules, version, true, arena, err);
 }

@@ -40,6 +40,7 @@ void trace_from_port(struct trace *trace, const Rs__NeutronPort *port);
 void trace_from_outside(struct trace *trace, const char *network_id, struct ip next_hop);
 
 /* --- trace_filter.c: each returns whether the packet goes on. --- */
+bool trace_covers(const char *prefix, struct ip address);
 bool trace_port_has(const Rs__NeutronPort *port, struct ip address, bool pairs);
 bool trace_port_filters(struct trace *trace, const Rs__NeutronPort *port, bool ingress);
 bool trace_firewall(struct trace *trace, const Rs__NeutronPort *port, bool ingress);

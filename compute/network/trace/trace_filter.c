@@ -14,7 +14,7 @@ enum {
     NAMES_BYTES_MAX = 16 * 1024 /* Of the groups in one reason. */
 };
 
-static bool covers(const char *text, struct ip address)
+bool trace_covers(const char *text, struct ip address)
 {
     struct prefix prefix;
 
@@ -24,10 +24,10 @@ static bool covers(const char *text, struct ip address)
 bool trace_port_has(const Rs__NeutronPort *port, struct ip address, bool pairs)
 {
     for (size_t i = 0; i < port->n_fixed_ips; i++)
-        if (covers(port->fixed_ips[i]->ip, address))
+        if (trace_covers(port->fixed_ips[i]->ip, address))
             return true;
     for (size_t i = 0; pairs && i < port->n_address_pairs; i++)
-        if (covers(port->address_pairs[i]->ip, address))
+        if (trace_covers(port->address_pairs[i]->ip, address))
             return true;
     return false;
 }
@@ -45,11 +45,11 @@ static bool is_remote(const struct mirror *mirror, const Rs__NeutronRule *rule, 
     if (rule->remote_address_group_id[0]) {
         const struct mirror_record *group = mirror_get(mirror, ADDRESS_GROUP, rule->remote_address_group_id);
         for (size_t i = 0; group && i < ADDRESS_GROUP_OF(group)->n_addresses; i++)
-            if (covers(ADDRESS_GROUP_OF(group)->addresses[i], address))
+            if (trace_covers(ADDRESS_GROUP_OF(group)->addresses[i], address))
                 return true;
         return false;
     }
-    return !rule->remote_ip_prefix[0] || covers(rule->remote_ip_prefix, address);
+    return !rule->remote_ip_prefix[0] || trace_covers(rule->remote_ip_prefix, address);
 }
 
 enum difference { SAME, OTHER_REMOTE, OTHER_ETHERTYPE, OTHER_PORT, OTHER_PROTOCOL, SEVERAL };
@@ -229,6 +229,9 @@ bool trace_port_filters(struct trace *t, const Rs__NeutronPort *port, bool ingre
                           "Port security is off.");
     if (!ingress && !check_sender(t, port))
         return false;
+    if (port->balancer_id[0] && port->n_security_groups == 0)
+        return trace_step(t, "security_group", TRACE_UNKNOWN, json_pack("{s:s}", "port_id", port->id),
+                          "The port has no security group, so its load balancer's listeners decide.");
     if (ingress ? is_udp(p, DHCP_SERVER, DHCP_CLIENT) || is_udp(p, DHCP6_SERVER, DHCP6_CLIENT)
                 : is_udp(p, DHCP_CLIENT, DHCP_SERVER) || is_udp(p, DHCP6_CLIENT, DHCP6_SERVER))
         return trace_step(t, "security_group", TRACE_PASS, json_pack("{s:s}", "port_id", port->id),

@@ -1,12 +1,15 @@
 /* compute/server/life/disk.c - disks of servers: their own, which are virtual disks named in the record, and volumes.
  *
- * A root disk is a clone of the disk in the image (compute/image/volume.c), so it takes no time and no space whatever its size. */
+ * A root disk is a clone of the disk in the image (compute/image/volume.c), so it takes no time and no space whatever its size.
+ * In a project that must encrypt, a plain image is copied instead. */
 #include <stdio.h>
 
 #include "base/schedule/flow_usage.h"
 #include "base/log.h"
 #include "base/mutant.h"
 #include "compute/server/life/lease.h"
+#include "identity/encryption.h"
+#include "proxy/block/api/disk_copy.h"
 
 enum { DISK_USERS_MAX = 64 };   /* Servers with one volume: as many as it has attachments. */
 #define GIB (UINT64_C(1) << 30)
@@ -40,6 +43,21 @@ WAITS static int find_parent(struct work *w, const char *image_id, const char *p
     return rc;
 }
 
+/* A disk that an earlier attempt has made stays as it is. A CD-ROM, and the clone that keeps a shelved image, get no new data. */
+WAITS static int choose_encryption(struct work *w, const Rs__NovaDisk *d, bool *ret_encrypt)
+{
+    struct disk_id   id = disk_id_of(d->disk_id);
+    struct disk_info info;
+    int              rc = disk_info(w->nova->options.disks, &id, life_deadline(w), &info, w->err);
+
+    if (rc == 0)
+        *ret_encrypt = info.key.size > 0;
+    else
+        *ret_encrypt = encryption_is_required(w->nova->rest.identity, w->s->project_id) && strcmp(d->kind, "iso") != 0 &&
+                       strcmp(d->disk_id, d->image_id) != 0;
+    return rc == -ENOENT ? 0 : rc;
+}
+
 WAITS static int make_own(struct work *w, const Rs__NovaDisk *d)
 {
     struct disk_service *disks = w->nova->options.disks;
@@ -47,9 +65,12 @@ WAITS static int make_own(struct work *w, const Rs__NovaDisk *d)
     struct disk_id       id = disk_id_of(d->disk_id), parent;
     struct disk_shape    shape = { .size = (uint64_t)d->size * (strcmp(d->kind, "swap") == 0 ? MIB : GIB), .policy = policy->index };
     struct disk_info     info;
+    int                  rc = choose_encryption(w, d, &shape.encrypt);
 
+    if (rc)
+        return rc;
     if (d->image_id[0]) {
-        int rc = find_parent(w, d->image_id, policy->name, &parent);
+        rc = find_parent(w, d->image_id, policy->name, &parent);
         if (rc == 0)
             rc = disk_info(disks, &parent, life_deadline(w), &info, w->err);
         if (rc)
@@ -58,6 +79,8 @@ WAITS static int make_own(struct work *w, const Rs__NovaDisk *d)
             return error_set(w->err, -EINVAL, "Flavor's disk is too small for requested image. Flavor disk is %llu bytes, image is %llu bytes.",
                              (unsigned long long)shape.size, (unsigned long long)info.size);
         shape.size = shape.size ? shape.size : info.size;
+        if (shape.encrypt && !info.key.size)
+            return cinder_disk_encrypt_image(w->nova->options.cinder, d->disk_id, &shape, &parent, life_deadline(w), w->err);
         shape.parent = shape.snapshot = &parent;
     }
     return disk_create(disks, &id, &shape, life_deadline(w), w->err);

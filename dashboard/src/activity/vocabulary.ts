@@ -111,6 +111,7 @@ export const irregular = new Map<string, [Verb, Noun]>(
         'recovery-key': ['create', 'recovery_key'],
         'control-backups': ['backup', 'control_store'],
         'hosts/auto-restart': ['update', 'auto_restart'],
+        encryption: ['update', 'encryption'],
         'users/hand-over': ['update', 'user_keys'],
         'recycle_bin:update_settings': ['update', 'recycle_bin'],
         insert_rule: ['update', 'firewall_policy_rules'],
@@ -172,13 +173,16 @@ export const irregular = new Map<string, [Verb, Noun]>(
 // The verbs of the commands that take "on", for true and for false.
 export const switches = new Map<string, [Verb, Verb]>([
     ['hosts/drain', ['start', 'stop']],
+    ['encryption', ['enable', 'disable']],
     ['maintenance', ['enable', 'disable']],
     ['rebuild/maintenance', ['enable', 'disable']],
 ])
 
 // The option of a command that names what the command acts on.
 export const namingOptions = new Map<string, string>(
-    Object.entries({ drain: 'host', drive: 'device', node: 'node' } satisfies Partial<Record<Noun, string>>),
+    Object.entries({ drain: 'host', drive: 'device', node: 'node', encryption: 'project' } satisfies Partial<
+        Record<Noun, string>
+    >),
 )
 
 // With the style of each.

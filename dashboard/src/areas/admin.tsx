@@ -1,4 +1,5 @@
 // areas/admin.tsx - the pages that say who may use the cloud, and how much of it.
+import { Exposure } from '../admin/exposure'
 import { Flavors } from '../admin/flavors'
 import { Groups } from '../admin/groups'
 import { ImageProperties } from '../admin/image-properties'
@@ -17,6 +18,7 @@ export const admin: Area = {
         { path: 'groups', word: 'admin.groups', icon: 'users', admin: true, show: Groups },
         { path: 'projects', word: 'admin.projects', icon: 'folder', admin: true, key: 'j', show: Projects },
         { path: 'roles', word: 'admin.roles', icon: 'shield', admin: true, show: Roles },
+        { path: 'exposure', word: 'exposure.title', icon: 'shield', admin: true, show: Exposure },
         { path: 'quotas', word: 'admin.quotas', icon: 'sliders', admin: true, key: 'q', show: Quotas },
         { path: 'flavors', word: 'admin.flavors', icon: 'server', admin: true, needs: 'compute', show: Flavors },
         {

@@ -36,6 +36,7 @@ const places: Record<string, string> = {
     projects: 'dashboard.html#administration',
     roles: 'dashboard.html#administration',
     quotas: 'dashboard.html#administration',
+    exposure: 'operations/exposure.html',
     flavors: 'reference/guest-properties.html',
     'volume-types': 'api/volume.html',
     'image-properties': 'reference/guest-properties.html',

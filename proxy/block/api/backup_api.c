@@ -447,11 +447,12 @@ static const struct mirror_record *restored_type(struct rest_call *call, const R
     for (const struct mirror_record *r = call->mirror->first[TYPE]; r; r = r->after) {
         const Rs__CinderType *type = TYPE_OF(r);
         bool                  compress;
+        bool                  own = strcmp(type->id, backup->type_id) == 0;
 
-        if (!cinder_type_usable(call, type) || type->for_shares != backup->of_share || cinder_type_encrypts(type) != backup_is_encrypted(backup) ||
-            cinder_type_place(cinder_of(call), type, &compress) == NULL)
+        if (!cinder_type_usable(call, type) || type->for_shares != backup->of_share || cinder_type_place(cinder_of(call), type, &compress) == NULL ||
+            (cinder_type_encrypts(type) != backup_is_encrypted(backup) && !(own && backup_is_encrypted(backup))))
             continue;
-        if (strcmp(type->id, backup->type_id) == 0)
+        if (own)
             return r;
         if (strcmp(type->name, backup->type_name) == 0)
             named = r;
@@ -485,15 +486,12 @@ static int new_volume(struct rest_call *call, const Rs__CinderBackup *backup, Rs
     cinder_type_apply(call, type, volume);
     if (backup->of_share && cinder_share_begin(call, volume, backup->share_network, false))
         return call->status;
-    if (backup->sealed && backup->encrypted && !cinder_volume_encrypted(volume)) {   /* A new cloud has no encrypted type yet. */
-        volume->policy = rest_str(call, cinder_stored_policy(call->arena, volume->policy, true));
-        volume->compress = false;
-    }
+    if (backup_is_encrypted(backup))   /* Also with a plain type: a new cloud has no other, and a project's setting needs none. */
+        volume->policy = rest_str(call, cinder_stored_policy(call->arena, cinder_volume_policy(volume), true));
     volume->availability_zone = rest_str(call, restored_zone(backup));
     volume->status = "restoring-backup";
     volume->created_at = rest_now_us(call);
-    txn_require(call->txn, CONTROL_IF_MISSING, 0, "volume/%s", volume->id);
-    txn_put(call->txn, &volume->base, "volume/%s", volume->id);
+    cinder_volume_add(call, volume);
     return 0;
 }
 

@@ -149,7 +149,8 @@ static const Rs__CinderType *choose_restored_type(struct rest_call *call, const 
     const struct mirror_record *own = mirror_get(call->mirror, TYPE, v->type_id);
     const Rs__CinderType *standard = cinder_type_default(call->mirror, call->project, v->share != NULL);
 
-    if (own && type_fits(TYPE_OF(own), v))
+    if (own &&
+        (cinder_volume_encrypted(v) || type_fits(TYPE_OF(own), v))) /* Its project may have encrypted it. */
         return TYPE_OF(own);
     if (type_fits(standard, v))
         return standard;

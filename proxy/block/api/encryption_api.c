@@ -1,6 +1,7 @@
 /* proxy/block/api/encryption_api.c - /types/ID/encryption and /volumes/ID/encryption.
  *
  * The stored policy of an encrypted volume has a prefix, which clients do not see. */
+#include "identity/encryption.h"
 #include "proxy/block/api/private.h"
 
 #define CIPHER "aes-xts-plain64"
@@ -16,6 +17,16 @@ bool cinder_volume_encrypted(const Rs__CinderVolume *volume)
 const char *cinder_volume_policy(const Rs__CinderVolume *volume)
 {
     return volume->policy + (cinder_volume_encrypted(volume) ? strlen(POLICY_PREFIX) : 0);
+}
+
+void cinder_volume_add(struct rest_call *call, Rs__CinderVolume *volume)
+{
+    if (encryption_is_required(call->rest->identity, volume->project_id))
+        volume->policy =
+            rest_str(call, cinder_stored_policy(call->arena, cinder_volume_policy(volume), true));
+    volume->compress &= !cinder_volume_encrypted(volume);
+    txn_require(call->txn, CONTROL_IF_MISSING, 0, "volume/%s", volume->id);
+    txn_put(call->txn, &volume->base, "volume/%s", volume->id);
 }
 
 char *cinder_stored_policy(struct arena *arena, const char *policy, bool encrypted)

@@ -225,7 +225,7 @@ static int clone_one(struct rest_call *call, const Rs__CinderGroup *group, const
     volume.job = snapshot ? RS__CINDER_JOB__CINDER_CREATE : RS__CINDER_JOB__CINDER_NOTHING;
     volume.request_id = rest_str(call, call->rq->trace);
     volume.created_at = rest_now_us(call);
-    txn_put(call->txn, &volume.base, "volume/%s", volume.id);
+    cinder_volume_add(call, &volume);
     return 0;
 }
 

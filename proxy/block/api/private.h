@@ -133,6 +133,11 @@ int  cinder_share_quota_take(struct rest_call *call, const char *project, int sh
 bool        cinder_volume_encrypted(const Rs__CinderVolume *volume);
 const char *cinder_volume_policy(const Rs__CinderVolume *volume);   /* Its name; use this, not the field. */
 char       *cinder_stored_policy(struct arena *arena, const char *policy, bool encrypted);   /* The field. NULL: no memory. */
+/* Puts a new volume into the transaction, encrypted if its project must encrypt. Every new volume comes this way. */
+void        cinder_volume_add(struct rest_call *call, Rs__CinderVolume *volume);
+/* Copies a snapshot into the volume's disk, from where the last attempt ended (reimage.c). -ENOENT: the snapshot is gone. */
+WAITS int   cinder_copy_work(struct cinder *cinder, const Rs__CinderVolume *volume, const struct disk_id *disk,
+                             const struct disk_id *snapshot, int64_t deadline, struct error *err);
 /* Fails with 400 if the volume's image metadata is of an encrypted image, and the volume is not encrypted (image_api.c). */
 int         cinder_image_check_encryption(struct rest_call *call, const Rs__CinderVolume *volume);
 extern const struct rest_routes cinder_encryption_routes;

@@ -5,6 +5,7 @@
 
 #include "base/counter.h"
 #include "base/progress.h"
+#include "proxy/block/api/disk_copy.h"
 #include "proxy/block/api/lazy_wait.h"
 #include "proxy/block/api/overwrite.h"
 #include "proxy/block/api/private.h"
@@ -12,7 +13,7 @@
 COUNTER(volume_image_bytes, "Bytes of images that were copied into volumes.");
 
 enum { NOTE_MS = 3000 };   /* Between two records of how far a copy is. */
-enum { PIECE_BYTES = 4 * 1024 * 1024 /* Stored positions count these. */, EXTENTS = 64, ARENA_BYTES = 16 * 1024 * 1024 };
+enum { PIECE_BYTES = DISK_COPY_PIECE_BYTES, EXTENTS = 64, ARENA_BYTES = 16 * 1024 * 1024 };
 
 /* --- What is wanted. --- */
 
@@ -178,33 +179,48 @@ WAITS static int note_position(void *ctx, const struct backup_progress *progress
     return 0;
 }
 
-int cinder_reimage_work(struct cinder *cinder, const Rs__CinderVolume *v, int64_t deadline, struct error *err)
+int cinder_copy_work(struct cinder *cinder, const Rs__CinderVolume *v, const struct disk_id *disk, const struct disk_id *snapshot,
+                     int64_t deadline, struct error *err)
 {
     struct position p = { .cinder = cinder, .volume = v, .stored_at = env_now(cinder->options.env) };
 
     snprintf(p.job, sizeof p.job, "%s %s", v->request_id, v->image_id);
     p.stored = strcmp(v->copied_for, p.job) == 0 ? v->copied_pieces : 0;
     const struct backup_watch watch = { note_position, &p, p.stored };
-    int                       rc = cinder_disk_take_image(cinder, v->id, v->image_id, cinder_volume_policy(v), &watch, deadline, err);
+    int                       rc = cinder_disk_take_snapshot(cinder, v->id, disk, snapshot, &watch, deadline, err);
     if (rc && rc != -ECANCELED)
         store_position(&p);
     return rc;
 }
 
+int cinder_reimage_work(struct cinder *cinder, const Rs__CinderVolume *v, int64_t deadline, struct error *err)
+{
+    struct disk_id image;
+    int            rc = cinder->images ? cinder->images->disk(cinder->images->ctx, v->image_id, cinder_volume_policy(v), &image, err) : -EAGAIN;
+
+    return rc ?: cinder_copy_work(cinder, v, &image, &image, deadline, err);
+}
+
 int cinder_disk_take_image(struct cinder *cinder, const char *disk_id, const char *image_id, const char *policy,
                            const struct backup_watch *watch, int64_t deadline, struct error *err)
 {
+    struct disk_id image;
+    int            rc = cinder->images ? cinder->images->disk(cinder->images->ctx, image_id, policy, &image, err) : -EAGAIN;
+
+    return rc ?: cinder_disk_take_snapshot(cinder, disk_id, &image, &image, watch, deadline, err);
+}
+
+int cinder_disk_take_snapshot(struct cinder *cinder, const char *disk_id, const struct disk_id *source, const struct disk_id *snapshot,
+                              const struct backup_watch *watch, int64_t deadline, struct error *err)
+{
     struct disk_service *disks = cinder->options.disks;
-    struct disk_id       id = disk_id_of(disk_id), image;
+    struct disk_id       id = disk_id_of(disk_id);
     struct disk         *from = NULL, *to = NULL;
     struct arena         arena;
-    int                  rc = cinder->images ? cinder->images->disk(cinder->images->ctx, image_id, policy, &image, err) : -EAGAIN;
 
-    if (rc)
-        return rc;
     cinder_reconnect(cinder, disk_id);   /* Who is connected here has to go; who is elsewhere loses the disk when it is opened. */
     arena_init(&arena, ARENA_BYTES);
-    rc = disk_open(disks, &image, &image, DISK_READ_ONLY, deadline, &from, err);
+    int rc = disk_open(disks, source, snapshot, DISK_READ_ONLY, deadline, &from, err);
     if (rc == 0)
         rc = disk_open(disks, &id, NULL, 0, deadline, &to, err);
     if (rc == 0 && disk_size(to) < disk_size(from))

@@ -29,7 +29,9 @@ static int check(struct rest_call *call, const Rs__CinderVolume *volume, const R
             call, 400,
             "Invalid input received: retypes affecting multiattach are only allowed on available "
             "volumes.");
-    if (cinder_volume_encrypted(volume) != (type->encryption != NULL))
+    /* A volume that its project's setting has encrypted has a plain type, and stays encrypted with another. */
+    const struct mirror_record *old = mirror_get(call->mirror, TYPE, volume->type_id);
+    if (type->encryption ? !cinder_volume_encrypted(volume) : old && TYPE_OF(old)->encryption)
         return rest_fail(
             call, 400,
             "Invalid input received: a retype cannot add or remove encryption. To encrypt the data, "
@@ -87,6 +89,7 @@ int cinder_volume_retype(struct rest_call *call)
         return rest_fail(call, 400, "Invalid input received: no pool matches the extra specs of type %s.",
                          wanted);
 
+    compress &= !cinder_volume_encrypted(volume);
     bool moves = policy != cinder_policy_named(cinder_of(call), cinder_volume_policy(volume)) ||
                  compress != volume->compress;
     if (moves && begin_migration(call, volume, policy, compress))

@@ -1,6 +1,7 @@
 /* proxy/block/api/volume_api.c - /volumes: lists, creation, changes, deletion. */
 #include <stdio.h>
 
+#include "identity/encryption.h"
 #include "proxy/block/api/attachment.h"
 #include "proxy/block/api/lazy_wait.h"
 #include "proxy/block/api/private.h"
@@ -247,7 +248,9 @@ static int choose_type(struct rest_call *call, const struct source *source, Rs__
             return rest_fail(call, 400, "Invalid input received: Invalid volume_type provided: %s (requested type is not compatible; either "
                              "match source volume, or omit type argument).", TYPE_OF(record)->id);
     }
-    if (source->type_id && source->encrypted != cinder_type_encrypts(TYPE_OF(record)))
+    /* The project's setting encrypts volumes of plain types too. */
+    if (source->type_id && source->encrypted != cinder_type_encrypts(TYPE_OF(record)) &&
+        !(source->encrypted && strcmp(source->type_id, TYPE_OF(record)->id) == 0) && !encryption_is_required(call->rest->identity, call->project))
         return rest_fail(call, 400, "Invalid input received: Invalid volume_type provided: %s (a clone is encrypted exactly if its source is).",
                          TYPE_OF(record)->id);
     cinder_type_apply(call, record, volume);
@@ -322,11 +325,11 @@ int cinder_volume_create(struct rest_call *call)
     volume.job = source.backup ? RS__CINDER_JOB__CINDER_NOTHING : RS__CINDER_JOB__CINDER_CREATE;
     volume.request_id = rest_str(call, call->rq->trace);
     volume.created_at = rest_now_us(call);
-    if ((source.image && cinder_image_check_encryption(call, &volume)) || join_group(call, &volume) ||
-        (source.backup && cinder_backup_fill(call, source.backup, &volume)))
+    if (join_group(call, &volume))
         return call->status;
-    txn_require(call->txn, CONTROL_IF_MISSING, 0, "volume/%s", volume.id);
-    txn_put(call->txn, &volume.base, "volume/%s", volume.id);
+    cinder_volume_add(call, &volume);
+    if ((source.image && cinder_image_check_encryption(call, &volume)) || (source.backup && cinder_backup_fill(call, source.backup, &volume)))
+        return call->status;
     return rest_answer_one(call, "volume", cinder_volume_json(call, &volume, VIEW_PLAIN));
 }
 

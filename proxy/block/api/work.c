@@ -8,6 +8,7 @@
 #include "base/schedule/flow_usage.h"
 #include "base/log_event.h"
 #include "base/progress.h"
+#include "proxy/block/api/disk_copy.h"
 #include "proxy/block/api/group.h"
 #include "proxy/block/api/lazy_private.h"
 #include "proxy/block/api/lazy_wait.h"
@@ -159,6 +160,39 @@ WAITS static int clone_volume(struct cinder *cinder, const Rs__CinderVolume *v, 
     return rc == -ENOENT ? 0 : rc;
 }
 
+/* A clone has its parent's key or none, so an encrypted volume gets a copy of a plain source. A source volume has its hidden snapshot
+ * from before the disk is made until the copy is whole. */
+WAITS static int copy_plain(struct cinder *cinder, const Rs__CinderVolume *v, const struct disk_shape *shape, const struct disk_id *source,
+                            int64_t deadline, struct error *err)
+{
+    struct disk_service *disks = cinder->options.disks;
+    struct disk_id       id = disk_id_of(v->id), snapshot = v->source_volid[0] ? id : disk_id_of(v->snapshot_id);
+    struct disk_info     info;
+    int                  rc = disk_info(disks, &id, deadline, &info, err);
+
+    if (rc == -ENOENT) {
+        cinder_reclaim(cinder, source);
+        rc = v->source_volid[0] ? disk_snapshot(disks, source, &snapshot, 1, deadline, err) : 0;
+        rc = rc ?: disk_create(disks, &id, shape, deadline, err);
+    }
+    if (rc || !v->source_volid[0])
+        return rc ?: cinder_copy_work(cinder, v, source, &snapshot, deadline, err);
+    rc = disk_has_snapshot(disks, source, &snapshot, deadline, err);
+    if (rc)
+        return rc == -ENOENT ? 0 : rc;
+    return cinder_copy_work(cinder, v, source, &snapshot, deadline, err)
+               ?: disk_snapshot_delete(disks, source, &snapshot, env_now(cinder->options.env) + CINDER_JOB_MS * NS_PER_MS, err);
+}
+
+/* NULL: the volume is no clone, or one that shares its source's blocks. */
+static const Rs__CinderVolume *find_plain_source(const struct mirror *mirror, const Rs__CinderVolume *v)
+{
+    const struct mirror_record *snapshot = mirror_get(mirror, SNAPSHOT, v->snapshot_id);
+    const struct mirror_record *source = mirror_get(mirror, VOLUME, snapshot ? SNAPSHOT_OF(snapshot)->volume_id : v->source_volid);
+
+    return source && cinder_volume_encrypted(v) && !cinder_volume_encrypted(VOLUME_OF(source)) ? VOLUME_OF(source) : NULL;
+}
+
 WAITS int cinder_disk_create(struct cinder *cinder, const Rs__CinderVolume *v, int64_t deadline, struct error *err)
 {
     const struct policy        *policy = cinder_policy_named(cinder, cinder_volume_policy(v));
@@ -169,6 +203,11 @@ WAITS int cinder_disk_create(struct cinder *cinder, const Rs__CinderVolume *v, i
     if (policy == NULL || !cinder_service_takes_volumes(&cinder->rest.mirror))
         return error_set(err, -EINVAL, "no pool takes a volume of this type");
     shape.policy = policy->index;
+    const Rs__CinderVolume *plain = find_plain_source(&cinder->rest.mirror, v);
+    if (plain) {
+        parent = disk_id_of(plain->id);
+        return copy_plain(cinder, v, &shape, &parent, deadline, err);
+    }
     if (v->source_volid[0])
         return clone_volume(cinder, v, &shape, deadline, err);
     if (v->snapshot_id[0]) {
@@ -322,6 +361,11 @@ WAITS static int do_volume(struct cinder *cinder, const Rs__CinderVolume *v, str
     default:
         if (cinder_is_source(&cinder->rest.mirror, v->id))
             return -EAGAIN;
+        if (v->never_used && v->source_volid[0] && find_plain_source(&cinder->rest.mirror, v)) {   /* A copy that did not end. */
+            snapshot = disk_id_of(v->source_volid);
+            if ((rc = disk_snapshot_delete(disks, &snapshot, &id, deadline, err)) != 0 && rc != -ENOENT)
+                return rc;
+        }
         rc = cinder_volume_dispose(cinder, v, deadline, err);
         return rc == -ENOENT ? 0 : rc;
     }
@@ -330,12 +374,12 @@ WAITS static int do_volume(struct cinder *cinder, const Rs__CinderVolume *v, str
 enum lane { LANE_NONE, LANE_QUICK, LANE_COPIES, LANE_IMAGE_COPIES };
 
 /* Jobs that take as long as the volume is large have agents of their own, so that they hold up no others. */
-static enum lane lane_of(const Rs__CinderVolume *v)
+static enum lane lane_of(const struct mirror *mirror, const Rs__CinderVolume *v)
 {
     if (v->job == RS__CINDER_JOB__CINDER_COPY_IMAGE)
         return LANE_IMAGE_COPIES;
     if (v->job == RS__CINDER_JOB__CINDER_RETYPE || v->job == RS__CINDER_JOB__CINDER_UPLOAD_QCOW2 ||
-        (v->job == RS__CINDER_JOB__CINDER_CREATE && v->image_id[0] && cinder_volume_encrypted(v)))
+        (v->job == RS__CINDER_JOB__CINDER_CREATE && cinder_volume_encrypted(v) && (v->image_id[0] || find_plain_source(mirror, v))))
         return LANE_COPIES;
     return v->job == RS__CINDER_JOB__CINDER_NOTHING ? LANE_NONE : LANE_QUICK;
 }
@@ -378,7 +422,7 @@ WAITS static int run_job(struct cinder *cinder, enum lane lane, const char *key,
         progress_begin(cinder->options.env, v->job == RS__CINDER_JOB__CINDER_RETYPE ? "migration" : "copy", "volume %s", v->id);
     else
         progress_begin(cinder->options.env, v->job == RS__CINDER_JOB__CINDER_DELETE ? "deletion" : "preparation", "volume %s", v->id);
-    if (lane_of(v) != lane || cinder_share_holds_up(v))   /* Its job changed while it was queued. */
+    if (lane_of(&cinder->rest.mirror, v) != lane || cinder_share_holds_up(v))   /* Its job changed while it was queued. */
         return 0;
     task_charge_volume(cinder->options.env, v->project_id, v->id);
     if (v->job == RS__CINDER_JOB__CINDER_DELETE)
@@ -434,18 +478,17 @@ WAITS static int make_image_copy(void *ctx, const char *key, uint32_t tries, str
 
 static bool image_copy_wants(void *ctx, const struct mirror_record *record)
 {
-    (void)ctx;
-    return lane_of(VOLUME_OF(record)) == LANE_IMAGE_COPIES;
+    return lane_of(&((struct cinder *)ctx)->rest.mirror, VOLUME_OF(record)) == LANE_IMAGE_COPIES;
 }
 
 static bool copy_wants(void *ctx, const struct mirror_record *record)
 {
-    return lane_of(VOLUME_OF(record)) == LANE_COPIES && !lazy_job_waits(ctx, record);
+    return lane_of(&((struct cinder *)ctx)->rest.mirror, VOLUME_OF(record)) == LANE_COPIES && !lazy_job_waits(ctx, record);
 }
 
 static bool volume_wants(void *ctx, const struct mirror_record *record)
 {
-    return lane_of(VOLUME_OF(record)) == LANE_QUICK && !lazy_job_waits(ctx, record) && !cinder_share_holds_up(VOLUME_OF(record));
+    return lane_of(&((struct cinder *)ctx)->rest.mirror, VOLUME_OF(record)) == LANE_QUICK && !lazy_job_waits(ctx, record) && !cinder_share_holds_up(VOLUME_OF(record));
 }
 
 /* --- Snapshots. --- */

@@ -27,7 +27,8 @@ MOVE_S = 300
 METRICS_RANK = 12
 ASK_NO_NODE = {('dev',), ('doctor',), ('cluster', 'init')}
 END_THE_DRILL = {('cluster', 'shutdown'), ('cluster', 'reset-admin')}
-NEW_COMMANDS = 'cluster plain-http', 'user keys admin', 'user hand-over admin'
+NEW_COMMANDS = ('cluster plain-http', 'user keys admin', 'user hand-over admin', 'exposure', 'encryption status',
+                'encryption on --all', 'encryption off --all')
 
 
 class Operator:
