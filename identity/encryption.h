@@ -1,7 +1,8 @@
 /* identity/encryption.h - the setting that encrypts all new data of a project or of the cloud.
  *
  * It is in the model, because every service of every proxy has that in memory. One place obeys it for each kind:
- * container_encryption() for objects, cinder_volume_add() for volumes and shares, and make_own() for servers' disks. */
+ * container_encryption() for objects, cinder_volume_add() for volumes and shares, make_own() for servers' disks,
+ * and the callers of image_sink_encrypt() for images. */
 #ifndef IDENTITY_ENCRYPTION_H
 #define IDENTITY_ENCRYPTION_H
 

@@ -5,6 +5,7 @@
 
 #include "admin/proxy_call.h"
 #include "admin/services.h"
+#include "cluster/credential_lease.h"
 #include "cluster/version.h"
 #include "identity/encryption.h"
 
@@ -57,5 +58,7 @@ int encryption_call_set(struct cloud *cloud, const json_t *request, json_t **ret
     rc = encryption_set(identity, id, on);
     if (rc)
         return error_set(err, rc, "the setting cannot be stored: %s", error_text(rc));
+    if (cloud->barrier) /* Until its lease ends, another proxy takes objects without asking the store. */
+        credential_lease_outlast(cloud);
     return encryption_call_show(cloud, request, ret_answer, err);
 }

@@ -39,7 +39,7 @@ struct image_sink {
     uint64_t             room;                   /* Its size. */
     uint64_t             announced, size;
     uint64_t             inherited;              /* The size of an earlier attempt's disk. */
-    bool                 resumes;
+    bool                 resumes, encrypts;
     bool                 skipped;                /* Some zeros were not hashed, so there are no sums. */
     struct piece        *piece;                  /* Being filled. */
     EVP_MD_CTX          *md5, *sha512;
@@ -204,6 +204,12 @@ int image_sink_new(struct env *env, struct disk_service *disks, const struct dis
     return -ENOMEM;
 }
 
+void image_sink_encrypt(struct image_sink *s)
+{
+    assert(s->size == 0);
+    s->encrypts = true;
+}
+
 int image_sink_resume(struct image_sink *s, struct error *err)
 {
     struct disk_info info;
@@ -222,7 +228,7 @@ int image_sink_resume(struct image_sink *s, struct error *err)
 /* The disk is never longer than the image: volumes made from it must be at least as long. */
 WAITS static int make_room(struct image_sink *s, uint64_t end, struct error *err)
 {
-    struct disk_shape shape = { .size = whole(s->announced > end ? s->announced : end, DISK_SECTOR), .policy = s->policy };
+    struct disk_shape shape = { .size = whole(s->announced > end ? s->announced : end, DISK_SECTOR), .policy = s->policy, .encrypt = s->encrypts };
     int               rc = 0;
 
     if (s->disk == NULL) {

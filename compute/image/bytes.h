@@ -25,6 +25,8 @@ struct image_sink;
 /* 'size': bytes to come; 0 when that is not known. Nothing is stored yet. -ENOMEM. */
 int image_sink_new(struct env *env, struct disk_service *disks, const struct disk_id *disk, uint16_t policy, uint64_t size,
                    struct image_sink **ret_sink);
+/* Before the first byte: the disk that the sink makes gets a key. */
+void      image_sink_encrypt(struct image_sink *sink);
 /* Before the first byte: goes on with the disk of an earlier attempt, if there is one. The caller gives all bytes again, for the sums.
  * Only pieces that differ from the disk's are written. */
 WAITS int image_sink_resume(struct image_sink *sink, struct error *err);

@@ -12,6 +12,7 @@
 #include "compute/image/decode.h"
 #include "compute/image/import_tag.h"
 #include "compute/image/private.h"
+#include "identity/encryption.h"
 
 struct upload {
     struct rest_call *call;
@@ -226,6 +227,8 @@ WAITS static int store(struct upload *u, struct error *err)
     int rc = take_slot(u->glance, &slot);
     if (rc == 0)
         rc = image_sink_new(o->env, o->disks, &disk, u->policy, left == UINT64_MAX || changes_size ? 0 : left, &sink);
+    if (rc == 0 && encryption_is_required(u->glance->rest.identity, u->image->owner))
+        image_sink_encrypt(sink);
     if (rc == 0)
         rc = u->encoded ? receive_encoded(u, sink, err) : receive(u, sink, err);
     image_sink_free(sink);

@@ -13,6 +13,7 @@
 #include "compute/image/checksums.h"
 #include "compute/image/import.h"
 #include "base/http/fetch.h"
+#include "identity/encryption.h"
 
 enum { IMPORTS_AT_ONCE = 4, IMPORT_TRIES_MAX = 4, IMPORT_REDIRECTS_MAX = 10 };
 #define REGION "RegionOne"
@@ -68,7 +69,7 @@ static void undo(struct step *s, struct txn *txn, Rs__GlanceImage *image)
 /* The way a property of another image is taken along. */
 static bool travels(const char *name)
 {
-    static const char *const kinds[] = { "hw_", "trait:", "os_distro", "os_secure_boot", "os_type" };
+    static const char *const kinds[] = { "hw_", "trait:", "os_distro", "os_secure_boot", "os_type", IMAGE_SECRET_PROPERTY };
 
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++)
         if (strncmp(name, kinds[i], strlen(kinds[i])) == 0)
@@ -238,8 +239,12 @@ WAITS static int copy_from(struct step *s, const Rs__GlanceImage *image, const R
     struct disk_id         disk = disk_id_of(copy->disk);
     struct image_source    source = { 0 };
     struct slice           bytes;
-    int rc = image_source_open(o->disks, &disk, 0, (uint64_t)image->size, env_now(o->env) + GLANCE_CALL_MS * NS_PER_MS, &source, &s->err);
+    struct disk_info       info;
+    int64_t                deadline = env_now(o->env) + GLANCE_CALL_MS * NS_PER_MS;
+    int rc = disk_info(o->disks, &disk, deadline, &info, &s->err) ?: image_source_open(o->disks, &disk, 0, (uint64_t)image->size, deadline, &source, &s->err);
 
+    if (rc == 0 && info.key.size)
+        image_sink_encrypt(s->sink);
     do {
         if (rc == 0)
             rc = image_source_next(&source, &bytes, &s->err);
@@ -291,6 +296,8 @@ WAITS static int store(struct step *s, struct arena *arena)
     if (policy == NULL)
         return error_set(&s->err, -EINVAL, "there is no store '%s'", s->copy->store);
     int rc = image_sink_new(o->env, o->disks, &disk, policy->index, known ? (uint64_t)s->image->size : 0, &s->sink);
+    if (rc == 0 && encryption_is_required(s->glance->rest.identity, s->image->owner))
+        image_sink_encrypt(s->sink);
     if (rc == 0)
         rc = fill(s, arena);
     if (rc == 0)

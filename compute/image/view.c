@@ -297,9 +297,9 @@ static int64_t call_deadline(const struct glance *g)
 /* Keeps the finished slices of an earlier attempt. '*ret_from' is where they end.
  * The target is not emptied, because a proxy that has lost the lock may still grow it. All attempts write the same bytes. */
 WAITS static int prepare_target(struct glance *g, const struct disk_id *target, const struct image_slices *slices, uint16_t policy,
-                                uint64_t *ret_from, struct error *err)
+                                bool encrypt, uint64_t *ret_from, struct error *err)
 {
-    struct disk_shape shape = { .size = image_slice_end(slices, 0), .policy = policy };
+    struct disk_shape shape = { .size = image_slice_end(slices, 0), .policy = policy, .encrypt = encrypt };
     struct disk_info  info;
     int               rc = disk_create(g->options.disks, target, &shape, call_deadline(g), err);   /* Accepts one that has grown. */
 
@@ -366,8 +366,11 @@ WAITS static int unpack(struct view *v, const Rs__GlanceImage *image, struct are
     if (rc == 0 && disk.inside.size == 0)
         rc = error_set(err, -EINVAL, "the image is empty");
     struct image_slices slices = { (uint64_t)image->size, (disk.inside.size + DISK_SECTOR - 1) / DISK_SECTOR * DISK_SECTOR };
+    struct disk_info    source;
     if (rc == 0)
-        rc = prepare_target(v->glance, &c.target, &slices, policy->index, &from, err);
+        rc = disk_info(o->disks, &c.source, call_deadline(v->glance), &source, err);
+    if (rc == 0)
+        rc = prepare_target(v->glance, &c.target, &slices, policy->index, source.key.size > 0, &from, err);
     if (rc)
         return rc;
     begin(v->glance, &c);

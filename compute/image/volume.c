@@ -110,8 +110,27 @@ WAITS static int create(void *ctx, const struct cinder_upload *u)
 
 struct filled {
     uint64_t          disk_size;
+    bool              encrypted;
     struct image_sums sums;      /* Of a converted image. */
 };
+
+/* The mark comes first, because a volume takes only so many of an image's properties. */
+static int mark_secret(struct arena *arena, Rs__GlanceImage *image)
+{
+    Rs__RestPair **all = arena_array(arena, Rs__RestPair *, image->n_properties + 1);
+    size_t         count = 1;
+
+    if (all == NULL || (all[0] = record_new(arena, &rs__rest_pair__descriptor)) == NULL)
+        return -ENOMEM;
+    all[0]->name = IMAGE_SECRET_PROPERTY;
+    all[0]->value = "true";
+    for (size_t i = 0; i < image->n_properties; i++)
+        if (strcmp(image->properties[i]->name, IMAGE_SECRET_PROPERTY) != 0)
+            all[count++] = image->properties[i];
+    image->properties = all;
+    image->n_properties = count;
+    return 0;
+}
 
 static int activate(void *ctx, struct txn *txn, Rs__GlanceImage *image)
 {
@@ -133,12 +152,12 @@ static int activate(void *ctx, struct txn *txn, Rs__GlanceImage *image)
         image->hash = f->sums.hash;
     }
     image->status = "active";
-    return 0;
+    return f->encrypted ? mark_secret(txn->arena, image) : 0;
 }
 
 /* As a volume is cloned: by a snapshot that has the new disk's id, and goes when nothing reads from it. */
 WAITS static int clone(struct glance *g, const struct disk_id *volume, const struct disk_id *id, uint16_t policy, int64_t deadline,
-                       uint64_t *ret_size, struct error *err)
+                       struct filled *filled, struct error *err)
 {
     struct disk_service *disks = g->options.disks;
     struct disk_shape    shape = { .policy = policy, .parent = volume, .snapshot = id };
@@ -155,7 +174,8 @@ WAITS static int clone(struct glance *g, const struct disk_id *volume, const str
     }
     if (rc)
         return rc;
-    *ret_size = info.size;
+    filled->disk_size = info.size;
+    filled->encrypted = info.key.size > 0;
     rc = disk_snapshot_delete(disks, volume, id, deadline, err);
     if (rc == 0 || rc == -ENOENT)
         rc = disk_reclaim(disks, id, deadline, err);   /* From a node that died in the next step. */
@@ -164,7 +184,7 @@ WAITS static int clone(struct glance *g, const struct disk_id *volume, const str
 
 /* Writes the clone 'from' as qcow2 into the disk 'to'. */
 WAITS static int convert(struct glance *g, const struct disk_id *from, const struct disk_id *to, uint16_t policy, int64_t deadline,
-                         struct image_sums *ret_sums, struct error *err)
+                         struct filled *filled, struct error *err)
 {
     struct image_sink *sink = NULL;
     struct disk       *disk = NULL;
@@ -172,12 +192,14 @@ WAITS static int convert(struct glance *g, const struct disk_id *from, const str
 
     if (rc == 0)
         rc = image_sink_new(g->options.env, g->options.disks, to, policy, 0, &sink);
+    if (rc == 0 && filled->encrypted)
+        image_sink_encrypt(sink);
     if (rc == 0)
         rc = image_sink_resume(sink, err);
     if (rc == 0)
         rc = qcow2_write(disk, sink, GLANCE_SIZE_MAX, err);
     if (rc == 0)
-        rc = image_sink_end(sink, ret_sums, err);
+        rc = image_sink_end(sink, &filled->sums, err);
     image_sink_free(sink);
     disk_close(disk);
     return rc;
@@ -201,9 +223,9 @@ WAITS static int fill(void *ctx, const char *id, const struct disk_id *volume, i
     task_set_flow(flow_for_subject(g->options.env, task_flow(), slice_str(IMAGE_OF(record)->owner), FLOW_SUBJECT_IMAGE, slice_str(id)));
     bool           converts = IMAGE_OF(record)->view != NULL;
     struct disk_id target = disk_id_of(copy->disk), inside = converts ? disk_id_of(IMAGE_OF(record)->view->disk) : target;
-    int            rc = clone(g, volume, &inside, policy->index, deadline, &filled.disk_size, err);
+    int            rc = clone(g, volume, &inside, policy->index, deadline, &filled, err);
     if (rc == 0 && converts)
-        rc = convert(g, &inside, &target, policy->index, deadline, &filled.sums, err);
+        rc = convert(g, &inside, &target, policy->index, deadline, &filled, err);
     task_set_flow(former);
     if (rc)
         return rc;

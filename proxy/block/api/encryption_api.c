@@ -21,7 +21,12 @@ const char *cinder_volume_policy(const Rs__CinderVolume *volume)
 
 void cinder_volume_add(struct rest_call *call, Rs__CinderVolume *volume)
 {
-    if (encryption_is_required(call->rest->identity, volume->project_id))
+    /* The image of an encrypted volume asks for an encrypted type instead, as in Cinder. */
+    bool inherits = volume->image_id[0] &&
+                    rest_pair(volume->image_metadata, volume->n_image_metadata, IMAGE_SECRET_PROPERTY) &&
+                    !rest_pair(volume->image_metadata, volume->n_image_metadata, IMAGE_KEY_PROPERTY);
+
+    if (inherits || encryption_is_required(call->rest->identity, volume->project_id))
         volume->policy =
             rest_str(call, cinder_stored_policy(call->arena, cinder_volume_policy(volume), true));
     volume->compress &= !cinder_volume_encrypted(volume);

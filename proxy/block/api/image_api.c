@@ -67,7 +67,8 @@ int cinder_image_source(struct rest_call *call, const char *name, int64_t size, 
 
 int cinder_image_check_encryption(struct rest_call *call, const Rs__CinderVolume *v)
 {
-    if (cinder_volume_encrypted(v) || rest_pair(v->image_metadata, v->n_image_metadata, IMAGE_KEY_PROPERTY) == NULL)
+    if (cinder_volume_encrypted(v) || (rest_pair(v->image_metadata, v->n_image_metadata, IMAGE_KEY_PROPERTY) == NULL &&
+                                       rest_pair(v->image_metadata, v->n_image_metadata, IMAGE_SECRET_PROPERTY) == NULL))
         return 0;
     return rest_fail(call, 400, "Invalid input received: Image %s is encrypted, so it needs a volume of an encrypted type.", v->image_id);
 }

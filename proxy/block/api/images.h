@@ -8,6 +8,7 @@
 #include "proxy/rest/rest.h"
 
 #define IMAGE_KEY_PROPERTY "cinder_encryption_key_id"   /* Marks an image that was uploaded from an encrypted volume. */
+#define IMAGE_SECRET_PROPERTY "os_glance_encrypted"     /* Marks one of any encrypted disk. No client can remove it. */
 
 struct cinder_image {                    /* All in the call's arena. */
     const char       *id, *name, *status, *disk_format, *container_format, *checksum;

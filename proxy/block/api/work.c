@@ -226,7 +226,7 @@ WAITS int cinder_disk_create(struct cinder *cinder, const Rs__CinderVolume *v, i
             rc = disk_info(cinder->options.disks, &parent, deadline, &image, err);
         if (rc)
             return rc;
-        if (image.policy != policy_current(policy)->index) {   /* A clone's data would not be in the policy that it shows. */
+        if (image.policy != policy_current(policy)->index || image.key.size) {   /* A clone would not have the policy or encryption that it shows. */
             rc = disk_info(cinder->options.disks, &id, deadline, &made, err);   /* An older release may have cloned it. */
             if (rc)
                 return rc == -ENOENT ? NEEDS_COPY : rc;

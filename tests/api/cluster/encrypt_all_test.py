@@ -3,16 +3,18 @@
 
 The cases build on each other. What is `old` was made before the setting."""
 import json
+import subprocess
 import tempfile
 from pathlib import Path
 
 from testkit import cinder, guest_vm, nova
 from testkit.cases import run_each
 from testkit.cinder_lab import VolumeLab
-from testkit.cloud import Report, check, payload
+from testkit.cloud import Report, check, payload, until
 from testkit.control_records import control_records
 from testkit.doors import World, ok
 from testkit.fake_s3 import FakeS3
+from testkit.glance import Api as Glance
 from testkit.keystone import demo_password, keystone
 from testkit.protection import ProtectedCloud
 from testkit.recovery import answer, command
@@ -183,6 +185,34 @@ class Lab:
         lab.reach(server, 'SHUTOFF')
         self.check_volume(self.api.volume(imageRef=image['image_id']), 'of server', data)
         check(self.plain('plain_server') == {'of admin'})
+        self.check_secret_image(image['image_id'])
+
+    def check_secret_image(self, image):
+        """It fills no plain volume, in any project."""
+        change = [{'op': 'remove', 'path': '/os_glance_encrypted'}]
+        Glance(self.cloud).ok(403, 'PATCH', '/v2/images/' + image, change)
+        refusal = self.api.ok(400, 'POST', f'/volumes/{self.old["id"]}/action', {'os-reimage': {'image_id': image}}, '3.68')
+        check('is encrypted' in str(refusal), refusal)
+        check(self.admin.volume(imageRef=image)['encrypted'])
+
+    def test_images(self):
+        """images: uploads, what is unpacked from them, and another project's import are encrypted"""
+        raw, packed = Path(self.cloud.dir, 'upload.raw'), Path(self.cloud.dir, 'upload.qcow2')
+        data = content('upload', MIB)
+        raw.write_bytes(data)
+        subprocess.run(['qemu-img', 'convert', '-O', 'qcow2', raw, packed], check=True)
+        body = {'name': 'upload', 'disk_format': 'qcow2', 'container_format': 'bare'}
+        image = self.nova.ok(201, 'POST', '//v2/images', body, service='image')['id']
+        self.nova.ok(204, 'PUT', f'//v2/images/{image}/file', raw=packed.read_bytes(), service='image',
+                     headers={'Content-Type': 'application/octet-stream'})
+        raw.unlink()
+        packed.unlink()
+        self.check_volume(self.api.volume(imageRef=image), 'upload', data)
+        other = Glance(self.cloud)
+        copy = '/v2/images/' + other.ok(201, 'POST', '/v2/images', body)['id']
+        method = {'name': 'glance-download', 'glance_image_id': image, 'glance_region': 'RegionOne'}
+        other.ok(202, 'POST', copy + '/import', {'method': method})
+        until('no import', lambda: other.ok(200, 'GET', copy)['status'] == 'active')
 
     def test_drives(self):
         """the drives have nothing in the clear that was written under the setting"""
