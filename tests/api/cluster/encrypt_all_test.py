@@ -189,9 +189,9 @@ class Lab:
 
     def check_secret_image(self, image):
         """It fills no plain volume, in any project."""
-        change = [{'op': 'remove', 'path': '/os_glance_encrypted'}]
-        Glance(self.cloud).ok(403, 'PATCH', '/v2/images/' + image, change)
-        refusal = self.api.ok(400, 'POST', f'/volumes/{self.old["id"]}/action', {'os-reimage': {'image_id': image}}, '3.68')
+        Glance(self.cloud).patch(403, {'self': '/v2/images/' + image}, ('remove', '/os_glance_encrypted'))
+        body = {'os-reimage': {'image_id': image}}
+        refusal = self.api.ok(400, 'POST', f'/volumes/{self.old["id"]}/action', body, '3.68')
         check('is encrypted' in str(refusal), refusal)
         check(self.admin.volume(imageRef=image)['encrypted'])
 
