@@ -15,6 +15,7 @@ struct conn {
     SSL                 *ssl;       /* NULL: plain. */
     bool                 member;    /* TLS between two nodes of a cluster. */
     bool                 failed;    /* TLS: no close_notify may follow an error. */
+    bool                 cut;       /* conn_cut.h */
     bool                 ended;     /* conn_end() was called. */
     bool                 borrowed;  /* Another process goes on with the socket. */
     struct conn_tally   *received, *sent;   /* NULL: none is kept. */

@@ -17,6 +17,7 @@
 
 #include "base/attention.h"
 #include "base/budget.h"
+#include "base/conn_cut.h"
 #include "base/conn_private.h"
 #include "base/conn_shared.h"
 #include "base/log.h"
@@ -268,6 +269,7 @@ struct tls_call {
     SSL *ssl;
     int  result;    /* As the call returned it. */
     int  error;     /* SSL_get_error(). */
+    bool cut;
 };
 
 static void call_note(struct tls_call *call, int result)
@@ -275,7 +277,8 @@ static void call_note(struct tls_call *call, int result)
     call->result = result;
     call->error = SSL_get_error(call->ssl, result);
     /* The stream ended without the goodbye of TLS: cut off, as far as anybody can tell. */
-    if (call->error == SSL_ERROR_SSL && ERR_GET_REASON(ERR_peek_error()) == SSL_R_UNEXPECTED_EOF_WHILE_READING)
+    call->cut = call->error == SSL_ERROR_SSL && ERR_GET_REASON(ERR_peek_error()) == SSL_R_UNEXPECTED_EOF_WHILE_READING;
+    if (call->cut)
         call->error = SSL_ERROR_SYSCALL;
     if (call->error == SSL_ERROR_SSL || call->error == SSL_ERROR_SYSCALL)
         ERR_clear_error();
@@ -387,6 +390,11 @@ int conn_start_tls(struct conn *conn, struct tls *tls, const char *name, int64_t
     return 0;
 }
 
+bool conn_tls_was_cut(const struct conn *conn)
+{
+    return conn->cut;
+}
+
 int conn_tls_read(struct conn *conn, void *data, size_t capacity, int64_t deadline, size_t *ret_size)
 {
     struct tls_call call = { .ssl = conn->ssl };
@@ -407,6 +415,7 @@ int conn_tls_read(struct conn *conn, void *data, size_t capacity, int64_t deadli
             return 0;
         }
         call_note(&call, n);
+        conn->cut = call.cut;
         if (call.error == SSL_ERROR_ZERO_RETURN) {
             *ret_size = 0;
             return 0;

@@ -559,6 +559,7 @@ int task_spawn(struct sched *sched, struct task_group *group, const char *name, 
     task->name = name;
     task->flow = self ? self->flow : FLOW_SYSTEM;
     task->progress = self ? self->progress : 0;
+    task->watcher = NULL;
     if (self && self->trace[0])
         memcpy(task->trace, self->trace, sizeof task->trace);
     else

@@ -1,4 +1,4 @@
-/* base/task_private.h - what task.c lends to task_sync.c, task_visit.c, flow.c and progress.c. Nobody else includes this. */
+/* base/task_private.h - what task.c lends to task_sync.c, task_visit.c, flow.c, change.c and progress.c. Nobody else includes this. */
 #ifndef BASE_TASK_PRIVATE_H
 #define BASE_TASK_PRIVATE_H
 
@@ -62,6 +62,7 @@ struct task {
 #endif
     struct flow        flow;
     uint64_t           progress;     /* Its ticket in progress.c; 0: none. */
+    struct change_watcher *watcher;  /* base/change.h */
     char               trace[TASK_TRACE_MAX];
 };
 

@@ -79,6 +79,8 @@ const struct control_key control_keys[] = {
     {"drive-report/", KEY_VOLATILE | KEY_OF_MACHINES | KEY_OF_LAYOUT, MEMBERS_READ,
      OWNED(NODE_STORAGE, DRIVE_IN_KEY)},
     {"alerts/sent", .traits = KEY_VOLATILE | KEY_OF_MACHINES},
+    {"activity/keep-days", 0, MEMBERS_READ, .writers = NODE_PROXY},
+    {"activity/sent/", .traits = KEY_VOLATILE | KEY_OF_MACHINES},
 
     /* Compute hosts: their own servers, and all networks. */
     {"nova/", 0, OF_PROXIES, HOSTS_SEE},

@@ -26,6 +26,42 @@ static const char *describe_action(struct text_table *table, const json_t *entry
     return text;
 }
 
+/* The rows of a change have only the last column. */
+static void add_line(struct text_table *table, const char *line)
+{
+    text_table_add(table, "", "", "", "", "", line);
+}
+
+static void add_change(struct text_table *table, const json_t *change)
+{
+    const json_t *fields = json_object_get(change, "fields");
+    const char *op = string_of(change, "op"), *owner = string_of(change, "owner");
+
+    add_line(table, text_table_format(table, "  %s %s %s%s%s", op, string_of(change, "kind"),
+                                      either(change, "name", "id"), owner[0] ? " of " : "", owner));
+    for (size_t i = 0; i < json_array_size(fields); i++) {
+        const json_t *field = json_array_get(fields, i);
+        const char *old = either(field, "old", "old"), *value = either(field, "new", "old");
+
+        if (flag_of(field, "hidden"))
+            value = strcmp(op, "update") == 0 ? "changed (hidden)" : "(hidden)";
+        else if (strcmp(op, "update") == 0)
+            value = text_table_format(table, "%s -> %s", old, either(field, "new", "new"));
+        add_line(table, text_table_format(table, "    %s: %s", string_of(field, "field"), value));
+    }
+}
+
+static void add_changes(struct text_table *table, const json_t *entry)
+{
+    const json_t *changes = json_object_get(entry, "changes");
+
+    for (size_t i = 0; i < json_array_size(changes); i++)
+        add_change(table, json_array_get(changes, i));
+    if (number_of(entry, "omitted"))
+        add_line(table, text_table_format(table, "  and %lld more, which the log had no room for",
+                                          number_of(entry, "omitted")));
+}
+
 static void add_entry(struct text_table *table, const json_t *entry)
 {
     static const char *const named[] = {"name", "subject", NULL}, *const unnamed[] = {"request", NULL},
@@ -38,6 +74,7 @@ static void add_entry(struct text_table *table, const json_t *entry)
                    either(entry, "user", "user_id"), either(entry, "project", "project_id"),
                    either(entry, "address", "address"), string_of(entry, "result"),
                    describe_action(table, entry, members));
+    add_changes(table, entry);
 }
 
 static void print_answer(const json_t *answer)

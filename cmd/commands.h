@@ -12,6 +12,7 @@ int cmd_status(int argc, char **argv);
 int cmd_health(int argc, char **argv);
 int cmd_acme(int argc, char **argv);
 int cmd_activity(int argc, char **argv);
+int cmd_activity_log(int argc, char **argv);
 int cmd_alerts(int argc, char **argv);
 int cmd_top(int argc, char **argv);
 int cmd_usage(int argc, char **argv);

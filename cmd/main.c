@@ -38,6 +38,7 @@ static const struct subcommand commands[] = {
     { "alerts", "send changes of health by mail or to a webhook", cmd_alerts },
     { "acme", "get an HTTPS certificate from Let's Encrypt, and keep it renewed", cmd_acme },
     { "activity", "search the log of changes, logins and the cluster's own actions", cmd_activity },
+    { "activity-log", "keep the activity log for longer, or forward it by syslog or webhook", cmd_activity_log },
     { "usage", "show what each project stores and runs, or used in a month", cmd_usage },
     { "prices", "show or set the prices of usage", cmd_prices },
     { "pci", "list this host's GPUs and other PCI devices, and offer them to servers", cmd_pci },
@@ -71,7 +72,7 @@ static void help(FILE *out)
 {
     fprintf(out, "ringstack %s: a private cloud in one program\n\nusage: ringstack COMMAND [OPTION]...\n\n", RINGSTACK_VERSION);
     for (size_t i = 0; i < COMMANDS; i++)
-        fprintf(out, "  %-10s %s\n", commands[i].name, commands[i].summary);
+        fprintf(out, "  %-12s %s\n", commands[i].name, commands[i].summary);
     fprintf(out, "\nRun 'ringstack COMMAND --help' for the options of a command.\n");
 }
 

@@ -3,8 +3,10 @@
 
 #include <stdlib.h>
 
+#include "base/change.h"
 #include "base/log.h"
 #include "control/internal.h"
+#include "control/propose.h"
 
 enum { PREFIX_TRIES = 16 };   /* Restarts of a paged read that changes kept overtaking. */
 enum { PATIENT_REST_MS = 1000 };
@@ -221,6 +223,8 @@ WAITS static int txn(struct control *control, const struct control_compare *comp
         rc = control_enter(control);
     if (rc)
         return rc;
+    propose_ops(control, ops, op_count);
+    struct change_watcher *watcher = change_watch(NULL);   /* A marker is no part of the change. */
     struct marked_txn marked = { compares, ops, compare_count, op_count, 0, 0, 0 };
     do {
         rc = -E_UNAVAILABLE;
@@ -232,6 +236,8 @@ WAITS static int txn(struct control *control, const struct control_compare *comp
         if (rc == -ENOTSUP)
             rc = control->ops->txn(control, compares, compare_count, ops, op_count, &revision, &failed, &changed);
     } while (again(control, rc));
+    change_watch(watcher);
+    change_settle(rc);
     control_leave(control);
     if (rc == 0 && ret_revision)
         *ret_revision = revision;

@@ -5,7 +5,9 @@
  * first waiter is in flight again before the second one looks, and each is redone about once. */
 #include "control/txn.h"
 
+#include "base/change.h"
 #include "base/schedule/flow.h"
+#include "control/propose.h"
 
 enum {
     YIELD_ONE_IN = 8, /* Writers of a queue that leave a gap for other processes, */
@@ -146,7 +148,12 @@ WAITS static int send_to_store(struct txn *txn)
     uint64_t revision = 0;
     uint32_t failed = 0;
 
+    propose_txn(txn);
+    struct change_watcher *watcher =
+        change_watch(NULL); /* The store would propose the same again, as bytes. */
     int rc = large_txn_commit(txn->mirror->control, &large, &revision, &failed);
+    change_watch(watcher);
+    change_settle(rc);
     if (rc == -E_CONDITION) {
         const struct control_compare *compare = &txn->compare[failed];
         int behind =

@@ -4,6 +4,19 @@
 #include "base/http/subject.h"
 #include "identity/private.h"
 
+const struct mirror *identity_records(struct identity *identity)
+{
+    return &identity->model;
+}
+
+void identity_name_caller(struct http_request *rq, const struct identity_context *who)
+{
+    if (who->principal != IDENTITY_KEYSTONE)
+        http_subject_set(rq,
+                         (struct http_subject){
+                             .caller = arena_printf(&rq->arena, IDENTITY_IAM_PREFIX "%s", who->user_name)});
+}
+
 const char *identity_user_name(struct identity *identity, const char *id)
 {
     const Rs__IdentityUser *user = model_user(&identity->model, id);

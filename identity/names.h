@@ -4,6 +4,13 @@
 
 #include "identity/identity.h"
 
+#define IDENTITY_IAM_PREFIX "iam:" /* Before the name of an IAM user or role in a log. */
+
+struct mirror;
+
+const struct mirror *identity_records(struct identity *identity);
+/* Names an IAM user or role in the request's line of the access log. */
+void identity_name_caller(struct http_request *rq, const struct identity_context *who);
 const char *identity_user_name(struct identity *identity, const char *id); /* NULL: there is no such user. */
 /* Makes the user of a failed login the request's subject. A name that no user has is left out, since it may be a
  * password in the wrong field. */

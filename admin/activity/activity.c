@@ -12,17 +12,15 @@
 #include "base/log.h"
 #include "base/printable.h"
 #include "base/version.h"
-#include "identity/names.h"
 
 enum {
     FLUSH_MS = 1000,
     FLUSH_WAIT_MS = 5000, /* For a write that is under way. */
     WAITING_MAX = 8192,   /* Entries of each stream. The cluster's own have as much room again. */
+    WAITING_BYTES_MAX = 16 * 1024 * 1024, /* Likewise. */
     FLUSH_WAITERS_MAX = 64,
     ATTEMPTS_IN_FULL = 16 /* Of one kind in ACTIVITY_REPEAT_S. Then each doubling gets an entry. */
 };
-
-#define LINE_FLAGS (JSON_COMPACT | JSON_ENSURE_ASCII)
 
 json_t *activity_entry(struct activity *a, const char *kind, const char *action, const char *result)
 {
@@ -56,11 +54,13 @@ static bool has(const json_t *entry, const char *member, const char *text)
 
 static bool is_request(const json_t *entry)
 {
-    return has(entry, "kind", "change") || has(entry, "kind", "login");
+    return has(entry, "kind", "change") || has(entry, "kind", "login") || has(entry, "kind", "read");
 }
 
 static enum activity_stream stream_of(const json_t *entry)
 {
+    if (json_object_get(entry, "changes")) /* Whatever the answer was. */
+        return ACTIVITY_CHANGES;
     if (has(entry, "kind", "login"))
         return has(entry, "result", "ok") ? ACTIVITY_LOGINS : ACTIVITY_ATTEMPTS;
     if (has(entry, "result", "refused"))
@@ -97,27 +97,31 @@ static bool is_repeat(struct activity *a, json_t *entry, enum activity_stream st
 }
 
 /* Under the lock. */
-static void enqueue(struct activity *a, json_t *entry, enum activity_stream stream)
+static void enqueue(struct activity *a, json_t *entry, enum activity_stream stream, size_t bytes)
 {
     json_t *queue = json_array_get(a->waiting, stream);
-    size_t room = is_request(entry) ? WAITING_MAX : 2 * WAITING_MAX;
+    size_t rooms = is_request(entry) ? 1 : 2;
 
-    if (json_array_size(queue) >= room || json_array_append(queue, entry) != 0)
+    if (json_array_size(queue) >= rooms * WAITING_MAX ||
+        a->waiting_bytes[stream] >= rooms * WAITING_BYTES_MAX || json_array_append(queue, entry) != 0)
         a->lost++;
+    else
+        a->waiting_bytes[stream] += bytes;
 }
 
 void activity_add_for(struct activity *a, json_t *entry, struct slice payer)
 {
     enum activity_stream stream = stream_of(entry);
     bool pays = payer.size && stream != ACTIVITY_ATTEMPTS;
-    size_t bytes = pays ? json_dumpb(entry, NULL, 0, LINE_FLAGS) : 0;
+    size_t bytes = json_dumpb(entry, NULL, 0, ACTIVITY_LINE_FLAGS);
     uint64_t share = XXH3_64bits_withSeed(payer.data, payer.size, stream);
     int64_t now = env_now(a->cloud->env);
 
     pthread_mutex_lock(&a->lock);
     if (!is_repeat(a, entry, stream, now))
         enqueue(a, entry,
-                pays && !activity_take_share(&a->shares, share, bytes, now) ? ACTIVITY_EXCESS : stream);
+                pays && !activity_take_share(&a->shares, share, bytes, now) ? ACTIVITY_EXCESS : stream,
+                bytes);
     json_decref(entry); /* Before the writer can have it. */
     pthread_mutex_unlock(&a->lock);
 }
@@ -156,9 +160,10 @@ static void add_names(struct identity *identity, json_t *entry)
     const char *user = json_text_of(entry, "user_id"), *project_id = json_text_of(entry, "project_id");
     struct identity_project project;
 
-    if (identity && user[0])
-        activity_set(entry, "user", slice_str(identity_user_name(identity, user)));
-    if (identity && project_id[0] && identity_project(identity, slice_str(project_id), &project) == 0)
+    if (!json_object_get(entry, "user"))
+        activity_set_user(identity, entry, user);
+    if (identity && project_id[0] && !json_object_get(entry, "project") &&
+        identity_project(identity, slice_str(project_id), &project) == 0)
         activity_set(entry, "project", slice_str(project.name));
     /* A refused request could name any project, and its sender would learn the name. */
     bool changed_quota = strstr(json_text_of(entry, "action"), "quota") &&
@@ -174,6 +179,7 @@ struct batch {
     struct text lines;
     uint64_t count;
     int rc;
+    bool diverted;
 };
 
 static void append(void *arg)
@@ -181,6 +187,9 @@ static void append(void *arg)
     struct batch *batch = arg;
 
     batch->rc = activity_append(batch->directory, batch->stream, text_slice(&batch->lines));
+    batch->diverted = batch->rc == -E_LIMIT;
+    if (batch->diverted)
+        batch->rc = activity_append(batch->directory, ACTIVITY_EXCESS, text_slice(&batch->lines));
 }
 
 WAITS static void write_batch(struct activity *a, struct batch *batch)
@@ -195,6 +204,8 @@ WAITS static void write_batch(struct activity *a, struct batch *batch)
         log_warn("activity.not_kept", "why=\"%s\"", error_text(rc));
     a->failing = rc != 0;
     attention_note_write("the activity log", batch->rc);
+    if (batch->stream == ACTIVITY_CHANGES)
+        attention_note(ATTENTION_ACTIVITY_FULL, "activity log", batch->diverted ? -E_LIMIT : 0, "");
     text_done(&batch->lines);
     *batch = (struct batch){batch->directory, batch->stream, .lines = {.limit = ACTIVITY_BATCH_BYTES}};
 }
@@ -209,7 +220,7 @@ WAITS static void write_entries(struct activity *a, const json_t *queues, enum a
 
         add_names(a->cloud->services->identity, entry);
         project_alerts_take_entry(a->cloud, entry);
-        char *line = json_dumps(entry, LINE_FLAGS);
+        char *line = json_dumps(entry, ACTIVITY_LINE_FLAGS);
         if (!line) {
             count_lost(a, 1);
             continue;
@@ -235,6 +246,7 @@ WAITS static void write_waiting(struct activity *a, json_t *next)
         count += json_array_size(json_array_get(queues, i));
     uint64_t lost = count ? a->lost : 0;
     a->waiting = next;
+    memset(a->waiting_bytes, 0, sizeof a->waiting_bytes);
     a->lost -= lost;
     pthread_mutex_unlock(&a->lock);
 
@@ -290,6 +302,10 @@ int activity_start(struct cloud *cloud)
     int rc = cloud_job(cloud, &a->writer, "activity.write", flush_job, a, FLUSH_MS, 0);
     if (rc == 0)
         rc = activity_events_start(a);
+    if (rc == 0)
+        rc = activity_expiry_start(a);
+    if (rc == 0)
+        rc = activity_send_start(a);
     return rc ? rc : activity_copy_start(a);
 }
 
@@ -300,6 +316,8 @@ void activity_stop(struct cloud *cloud)
     if (!a)
         return;
     log_set_tap(NULL);
+    for (size_t i = 0; i < ACTIVITY_RECEIVERS; i++)
+        periodic_stop(&a->senders[i].job);
     periodic_stop(&a->writer);
     write_waiting(a, NULL);
     alert_watch_done(&a->health);

@@ -6,6 +6,7 @@
 #include "admin/activity/private.h"
 #include "admin/json_file.h"
 #include "admin/node_ask.h"
+#include "base/attention.h"
 
 #define CURSORS_FILE "cursors.json"
 
@@ -22,7 +23,7 @@ static void read_lines(void *arg)
 {
     struct reading *r = arg;
 
-    r->rc = activity_read(r->directory, &r->cursor, &r->lines);
+    r->rc = activity_read(r->directory, ACTIVITY_CHANGES, &r->cursor, &r->lines, &(bool){false});
 }
 
 int activity_call_lines(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
@@ -93,6 +94,7 @@ WAITS static int copy_from(struct cloud *cloud, struct copying *c)
         json_object_set(c->cursors, name, next);
         rc = env_work(cloud->env, WORK_IO, append_copy, c);
         rc = rc ? rc : c->rc;
+        attention_note(ATTENTION_ACTIVITY_FULL, "copy of an activity log", rc == -E_LIMIT ? rc : 0, "");
         if (rc == 0)
             rc = json_file_save(cloud->env, c->directory, CURSORS_FILE, c->cursors);
     }

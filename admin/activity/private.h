@@ -14,21 +14,36 @@
 
 #define ACTIVITY_TIME_FORMAT "%014" PRIx64 /* Microseconds since 1970: how an ID begins. */
 
-enum { ACTIVITY_TEXT_BYTES_MAX = 400 };
+#define ACTIVITY_LINE_FLAGS (JSON_COMPACT | JSON_ENSURE_ASCII)
+
+enum { ACTIVITY_TEXT_BYTES_MAX = 400, ACTIVITY_CHANGES_BYTES_MAX = 32 * 1024 /* Of one entry. */ };
+
+enum activity_receiver { ACTIVITY_TO_SYSLOG, ACTIVITY_TO_WEBHOOK, ACTIVITY_TO_TARGET, ACTIVITY_RECEIVERS };
+
+struct activity_sender {
+    struct cloud *cloud;
+    enum activity_receiver receiver;
+    struct periodic job;
+    bool failing;
+    int64_t next_at, served_request,
+        pruned_day; /* Of the target: by env_now(), `protect now`, days since 1970. */
+};
 
 struct activity {
     struct cloud *cloud;
     char directory[ENV_PATH_MAX];
     struct log_tap tap;
 
-    pthread_mutex_t lock; /* Of the next five; a leaf. */
+    pthread_mutex_t lock; /* Of the next six; a leaf. */
     json_t *waiting;      /* For each stream, the entries that are not written yet. NULL after the stop. */
     struct activity_table repeats, shares;
     uint32_t sequence;
     uint64_t lost;
+    size_t waiting_bytes[ACTIVITY_STREAMS];
 
     /* The control loop's. */
     struct periodic writer;
+    struct activity_sender senders[ACTIVITY_RECEIVERS];
     struct credit writing;
     bool failing;
     struct activity_searches searches;
@@ -45,6 +60,23 @@ void activity_add_for(struct activity *a, json_t *entry, struct slice payer);
 void activity_add(struct activity *a, json_t *entry); /* The payer is the entry's project. */
 WAITS int activity_flush(struct activity *a);
 
+/* changes.c. The kind of entry that the request's records call for: "change", "read" or NULL. */
+const char *activity_scope_kind(const struct activity_scope *scope);
+/* Moves the changes into the entry, with the names that things had before them. */
+void activity_take_changes(struct activity_scope *scope, json_t *entry);
+
+/* names.c. NULL: the word is no ID of something with a name. Borrowed until the next wait. */
+const char *activity_name_of(struct cloud *cloud, struct slice word);
+/* Copies 'text', with "NAME (ID)" for each ID in it. */
+void activity_write_named(struct cloud *cloud, struct text *out, struct slice text);
+/* Sets the member to the names of the IDs between the slashes of 'path'. */
+void activity_set_names(struct cloud *cloud, json_t *object, const char *member, struct slice path);
+void activity_set_user(struct identity *identity, json_t *entry, const char *id);
+
+/* settings.c: removes the entries that are past their time. */
+int activity_expiry_start(struct activity *a);
+/* send.c: the log's way to receivers and to the protection target. */
+int activity_send_start(struct activity *a);
 /* events.c: the log's events and changes of health. */
 int activity_events_start(struct activity *a);
 /* copy.c: a proxy's copy of another proxy's changes. */

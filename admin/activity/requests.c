@@ -1,6 +1,7 @@
 /* admin/activity/requests.c - which requests the activity log keeps, and what of them.
  *
- * Bodies, queries, headers and the sentences of errors can hold secrets, so none of them is kept. */
+ * Bodies, queries, headers and the sentences of errors can hold secrets, so none of them is kept. The values of an entry
+ * come from the records that the request has written (changes.c). */
 #include <stdio.h>
 
 #include "admin/activity/private.h"
@@ -122,8 +123,9 @@ static json_t *request_entry(struct activity *a, const struct http_request *rq, 
 }
 
 /* Swift's bulk requests name the containers that they did delete or create, whatever their status. */
-static void note_bulk(struct activity *a, struct http_request *rq, const char *action)
+static void note_bulk(struct activity *a, struct activity_scope *scope, const char *action)
 {
+    struct http_request *rq = scope->rq;
     struct http_subject subject = http_subject_of(rq);
 
     for (struct slice names = slice_str(subject.name); names.size;) {
@@ -131,6 +133,8 @@ static void note_bulk(struct activity *a, struct http_request *rq, const char *a
 
         set_subject(entry, rq, (struct http_subject){.project = subject.project});
         activity_set(entry, "name", slice_cut(&names, '/'));
+        if (!names.size)
+            activity_take_changes(scope, entry);
         add(a, entry, rq);
     }
 }
@@ -144,63 +148,66 @@ static void note_login(struct activity *a, struct http_request *rq)
     add(a, entry, rq);
 }
 
-static void note_change(struct activity *a, struct http_request *rq)
+static void note_change(struct activity *a, struct activity_scope *scope)
 {
+    struct http_request *rq = scope->rq;
+    const char *kind = activity_scope_kind(scope);
     int status = http_reply_status(rq);
 
     /* Anybody can send a change that is refused for want of a login. */
-    if (status >= 400 && !rq->user.size)
+    if (status >= 400 && !rq->user.size && !kind)
         return;
-    json_t *entry = request_entry(a, rq, "change", rq->action, result_of(rq, status));
+    json_t *entry = request_entry(a, rq, kind ? kind : "change", rq->action, result_of(rq, status));
     set_subject(entry, rq, http_subject_of(rq));
+    activity_take_changes(scope, entry);
     add(a, entry, rq);
 }
 
-void activity_note_request(struct cloud *cloud, struct http_request *rq)
+void activity_note_request(struct activity_scope *scope)
 {
-    struct activity *a = cloud->services->activity;
+    struct activity *a = scope->cloud->services->activity;
+    struct http_request *rq = scope->rq;
 
     if (!a || !rq->service || !rq->action)
         return;
     if (is_login(rq))
         note_login(a, rq);
     else if (strcmp(rq->action, "account.bulk_delete") == 0)
-        note_bulk(a, rq, "container.delete");
+        note_bulk(a, scope, "container.delete");
     else if (strcmp(rq->action, "account.extract") == 0)
-        note_bulk(a, rq, "container.put");
+        note_bulk(a, scope, "container.put");
     else if (is_change(rq))
-        note_change(a, rq);
+        note_change(a, scope);
+    /* No list of actions decides whether a changed record is logged. */
+    if (activity_scope_kind(scope))
+        note_change(a, scope);
 }
 
 /* --- Admin calls. --- */
 
-/* "device=3 on=true", of the members that never hold a secret. */
+/* "device=3 on=true", of the numbers, the flags, and the other members that never hold a secret. */
 static void set_members(json_t *entry, const json_t *request)
 {
-    static const char *const plain[] = {"name",    "action",
-                                        "what",    "node",
-                                        "device",  "devices",
-                                        "host",    "path",
-                                        "paths",   "project",
-                                        "all",     "bucket",
-                                        "policy",  "target",
-                                        "class",   "weight",
-                                        "roles",   "ring",
-                                        "address", "id",
-                                        "on",      "off",
-                                        "paused",  "force",
-                                        "revoke",  "disable_other_admins"};
+    /* clang-format off */
+    static const char *const plain[] = {
+        "name", "action", "what", "devices", "host", "path", "paths", "project", "bucket", "policy", "target", "class",
+        "roles", "ring", "address", "id", "nodes", "subject", "to", "account", "lost", "every", "at", "projects",
+        "grants", "user", "email", NULL};
+    /* clang-format on */
     struct text text = {.limit = ACTIVITY_BATCH_BYTES};
+    const char *name;
+    json_t *value;
 
-    for (size_t i = 0; i < sizeof plain / sizeof *plain; i++) {
-        const json_t *value = json_object_get(request, plain[i]);
+    json_object_foreach((json_t *)request, name, value) {
         char shown[128];
-        size_t size = value ? json_dumpb(value, shown, sizeof shown, JSON_COMPACT | JSON_ENCODE_ANY) : 0;
+        bool is_plain =
+            json_is_number(value) || json_is_boolean(value) || slice_is_one_of(slice_str(name), plain);
+        size_t size = is_plain ? json_dumpb(value, shown, sizeof shown, JSON_COMPACT | JSON_ENCODE_ANY) : 0;
 
         if (!size)
             continue;
         text_add(&text, slice_str(text.size ? " " : ""));
-        text_add(&text, slice_str(plain[i]));
+        text_add(&text, slice_str(name));
         text_lit(&text, "=");
         text_add(&text, size <= sizeof shown ? slice_of(shown, size) : SLICE("..."));
     }
@@ -208,19 +215,20 @@ static void set_members(json_t *entry, const json_t *request)
     text_done(&text);
 }
 
-void activity_note_call(struct cloud *cloud, struct http_request *rq, const json_t *request,
-                        const char *project, int rc)
+void activity_note_call(struct activity_scope *scope, const json_t *request, const char *project, int rc)
 {
     /* These only read, or are a page of a longer command. */
     static const char *const unkept[] = {
         "/projects/buckets", "/projects/owned",         "/cluster/backup", "/volume-backups/list",
         "/rings/preview",    "/healing/lost",           "/lost",           "/logins/test",
         "/targets/check",    "/projects/removal-state", "/users/keys",     NULL};
+    struct cloud *cloud = scope->cloud;
+    struct http_request *rq = scope->rq;
     struct activity *a = cloud->services->activity;
     int status = rc ? error_http(rc) : 200;
     char action[64];
 
-    if (!a || slice_is_one_of(slice_str(rq->action), unkept))
+    if (!a || (slice_is_one_of(slice_str(rq->action), unkept) && !activity_scope_kind(scope)))
         return;
     /* A call has the same name by the socket and by HTTP where the paths differ only by this prefix. */
     const char *path = rq->action + (slice_starts(slice_str(rq->action), SLICE("/cluster/")) ? 9 : 1);
@@ -234,5 +242,6 @@ void activity_note_call(struct cloud *cloud, struct http_request *rq, const json
     }
     activity_set(entry, "project_id", slice_str(project));
     set_members(entry, request);
+    activity_take_changes(scope, entry);
     activity_add_for(a, entry, project[0] ? slice_str(project) : rq->user);
 }

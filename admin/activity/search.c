@@ -1,12 +1,13 @@
 /* admin/activity/search.c - a search of the activity log: each node finds its newest matches, and the asker merges them. */
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "admin/activity/private.h"
 #include "admin/node_ask.h"
 #include "admin/proxy_call.h"
 #include "base/typed.h"
 
-enum { ASK_MS = 10000, PAGE_DEFAULT = 100 };
+enum { ASK_MS = 30000, PAGE_DEFAULT = 100, PAGE_BYTES_MAX = RPC_HEAD_MAX * 3 / 4 };
 
 /* --- One node. --- */
 
@@ -22,6 +23,19 @@ static void search(void *arg)
     struct search *s = arg;
 
     s->rc = activity_search(s->directory, &s->query, s->page);
+}
+
+/* Drops the oldest entries of a page that would not fit an answer. Returns whether it did. */
+static bool cut_page(json_t *page)
+{
+    size_t count = 0, bytes = 0, had = json_array_size(page);
+
+    while (count < had &&
+           (bytes += json_dumpb(json_array_get(page, count), NULL, 0, JSON_COMPACT)) < PAGE_BYTES_MAX)
+        count++;
+    while (json_array_size(page) > count)
+        json_array_remove(page, count);
+    return count < had;
 }
 
 int activity_call_here(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
@@ -53,7 +67,7 @@ int activity_call_here(struct cloud *cloud, const json_t *request, json_t **ret_
     *slot = NULL;
     rc = rc ? rc : s.rc;
     if (rc == 0)
-        *ret_answer = json_pack("{s:O}", "entries", s.page);
+        *ret_answer = json_pack("{s:O, s:b}", "entries", s.page, "cut", cut_page(s.page));
     json_decref(s.page);
     return rc ? error_set(err, rc, "the activity log: %s", error_text(rc)) : 0;
 }
@@ -123,6 +137,7 @@ static int set_page(const json_t *request, json_t *query, struct error *err)
 struct merge {
     json_t *page;
     uint32_t limit, answers;
+    char cut[ACTIVITY_ID_CHARS + 1]; /* Some node has left out entries before this ID. */
 };
 
 static void take_page(void *arg, uint32_t node, const json_t *answer)
@@ -132,6 +147,9 @@ static void take_page(void *arg, uint32_t node, const json_t *answer)
 
     (void)node;
     merge->answers++;
+    const char *last = json_text_of(json_array_get(entries, json_array_size(entries) - 1), "id");
+    if (json_is_true(json_object_get(answer, "cut")) && strcmp(last, merge->cut) > 0)
+        snprintf(merge->cut, sizeof merge->cut, "%s", last);
     for (size_t i = 0; i < json_array_size(entries); i++)
         activity_page_add(merge->page, json_array_get(entries, i), merge->limit);
 }
@@ -140,7 +158,11 @@ WAITS static int ask_nodes(struct cloud *cloud, json_t *query, json_t **ret_answ
 {
     struct merge merge = {.page = json_array(), .limit = (uint32_t)json_number_of(query, "limit")};
     json_t *silent = node_ask_all(cloud, "activity", ASK_MS, query, take_page, &merge);
-    const json_t *last = json_array_get(merge.page, merge.limit - 1);
+    size_t count = json_array_size(merge.page);
+
+    while (count && strcmp(json_text_of(json_array_get(merge.page, count - 1), "id"), merge.cut) < 0)
+        json_array_remove(merge.page, --count);
+    const json_t *last = json_array_get(merge.page, (merge.cut[0] ? count : merge.limit) - 1);
     json_t *answer = json_pack(
         "{s:o, s:O?, s:o, s:b}", "entries", merge.page, "next", json_object_get(last, "id"), "running",
         activity_running(cloud, json_text_of(query, "project")), "complete", json_array_size(silent) == 0);

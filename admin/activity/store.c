@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/json.h"
@@ -21,14 +22,17 @@
 enum {
     SEAL_BYTES = sizeof SEAL_START + ACTIVITY_ID_CHARS + 1 + ACTIVITY_ID_CHARS,
     NAME_BYTES = 48,
-    LINE_BYTES_MAX = 16 * 1024,
+    LINE_BYTES_MAX = 64 * 1024,
+    FREE_PERCENT_MIN = 10,
     FILE_BYTES_MAX = ACTIVITY_SEGMENT_BYTES + ACTIVITY_BATCH_BYTES + 1
 };
 
 static const struct {
     const char *prefix;
     uint32_t segments;
-} streams[ACTIVITY_STREAMS] = {{"changes.", 32}, {"logins.", 8}, {"attempts.", 8}, {"excess.", 16}};
+    uint32_t assured; /* A stream grows past these only while its file system has FREE_PERCENT_MIN. */
+} streams[ACTIVITY_STREAMS] = {
+    {"changes.", 1024, 32}, {"logins.", 256, 8}, {"attempts.", 64, 8}, {"excess.", 256, 16}};
 
 uint32_t activity_segments_max(enum activity_stream stream)
 {
@@ -179,6 +183,18 @@ static int append_to_newest(const struct segments *s, struct slice lines)
     return rc;
 }
 
+/* Is there room for the segment after the newest? The control store may share the file system. */
+static bool may_grow(const struct segments *s)
+{
+    uint64_t count = s->newest - s->oldest + 1;
+    struct statvfs space;
+
+    if (count < streams[s->stream].assured)
+        return true;
+    return count < streams[s->stream].segments && fstatvfs(dirfd(s->directory), &space) == 0 &&
+           space.f_bavail >= space.f_blocks / 100 * FREE_PERCENT_MIN;
+}
+
 int activity_append(const char *directory, enum activity_stream stream, struct slice lines)
 {
     struct segments s;
@@ -191,12 +207,15 @@ int activity_append(const char *directory, enum activity_stream stream, struct s
     if (rc)
         return rc;
     bool full = s.newest && segment_size(&s, s.newest) >= ACTIVITY_SEGMENT_BYTES;
+    if (full && !may_grow(&s)) {
+        if (stream == ACTIVITY_CHANGES)
+            rc = -E_LIMIT;
+        else
+            unlinkat(dirfd(s.directory), segment_name(&s, s.oldest, name), 0);
+    }
     if (full || !s.newest)
         s.newest++;
-    for (; s.oldest && s.newest - s.oldest >= streams[stream].segments; s.oldest++)
-        unlinkat(dirfd(s.directory), segment_name(&s, s.oldest, name), 0);
-
-    if (full)
+    if (rc == 0 && full)
         rc = seal_segment(&s, s.newest - 1);
     if (rc == 0)
         rc = append_to_newest(&s, lines);
@@ -205,6 +224,29 @@ int activity_append(const char *directory, enum activity_stream stream, struct s
 }
 
 /* --- Copying. --- */
+
+/* Calls 'visit' with the directory of each copy, until it fails. */
+static int each_copy(const char *directory, int (*visit)(const char *copy, void *ctx), void *ctx)
+{
+    DIR *listing = opendir(directory);
+    char path[PATH_MAX];
+    int rc = 0;
+
+    if (!listing)
+        return errno == ENOENT ? 0 : -errno;
+    for (const struct dirent *entry; rc == 0 && (entry = readdir(listing));) {
+        struct slice name = slice_str(entry->d_name);
+        uint64_t node;
+
+        if (!slice_starts(name, SLICE(COPY_PREFIX)) ||
+            !slice_u64(slice_from(name, strlen(COPY_PREFIX)), &node))
+            continue;
+        snprintf(path, sizeof path, "%s/%s", directory, entry->d_name);
+        rc = visit(path, ctx);
+    }
+    closedir(listing);
+    return rc;
+}
 
 int activity_append_copy(const char *directory, uint32_t node, struct slice lines)
 {
@@ -240,18 +282,54 @@ static int read_lines(const struct segments *s, struct activity_cursor *cursor, 
     }
 }
 
-int activity_read(const char *directory, struct activity_cursor *cursor, struct text *lines)
+int activity_read(const char *directory, enum activity_stream stream, struct activity_cursor *cursor,
+                  struct text *lines, bool *ret_missed)
 {
     struct segments s;
-    int rc = segments_open(&s, directory, ACTIVITY_CHANGES, 0);
+    int rc = segments_open(&s, directory, stream, 0);
 
+    *ret_missed = false;
     if (rc)
         return rc == -ENOENT ? 0 : rc;
+    *ret_missed = cursor->segment && cursor->segment < s.oldest;
     char *data = calloc(1, ACTIVITY_BATCH_BYTES);
     rc = data ? read_lines(&s, cursor, lines, data) : -ENOMEM;
     free(data);
     closedir(s.directory);
     return rc;
+}
+
+/* --- Expiry. --- */
+
+/* The newest segment stays, since its number is what cursors go by. */
+static int expire_streams(const char *directory, void *before_s)
+{
+    char name[NAME_BYTES];
+    struct segments s;
+    struct stat st;
+
+    for (enum activity_stream stream = 0; stream < ACTIVITY_STREAMS; stream++) {
+        int rc = segments_open(&s, directory, stream, LOCK_EX);
+
+        if (rc)
+            return rc == -ENOENT ? 0 : rc;
+        for (; s.oldest < s.newest; s.oldest++) {
+            if (fstatat(dirfd(s.directory), segment_name(&s, s.oldest, name), &st, 0) != 0)
+                continue;
+            if (st.st_mtime >= *(int64_t *)before_s)
+                break;
+            unlinkat(dirfd(s.directory), name, 0);
+        }
+        closedir(s.directory);
+    }
+    return 0;
+}
+
+int activity_expire(const char *directory, int64_t before_s)
+{
+    int rc = expire_streams(directory, &before_s);
+
+    return rc ? rc : each_copy(directory, expire_streams, &before_s);
 }
 
 /* --- Searching. --- */
@@ -275,12 +353,15 @@ void activity_page_add(json_t *page, json_t *entry, uint32_t limit)
         json_array_remove(page, limit);
 }
 
-/* A project learns nothing of the machines, nor where an admin from outside the project sits. */
+/* A project learns nothing of the machines, nor where an admin from outside the project sits. Changes name hosts, and
+ * the things of other projects. */
 static void hide_from_tenant(json_t *entry)
 {
     if (json_object_get(entry, "outside"))
         json_object_del(entry, "address");
     json_object_del(entry, "detail");
+    json_object_del(entry, "changes");
+    json_object_del(entry, "omitted");
     json_object_del(entry, "node");
 }
 
@@ -302,15 +383,17 @@ static bool contains_word(const char *text, const char *word)
     return false;
 }
 
-static bool has_word(json_t *entry, const char *word)
+/* 'skipped' is a member that does not count, or NULL. The parser bounds the nesting. */
+static bool has_word(json_t *value, const char *word, const char *skipped) // NOLINT(misc-no-recursion)
 {
-    for (void *at = json_object_iter(entry); at; at = json_object_iter_next(entry, at)) {
-        const char *text = json_string_value(json_object_iter_value(at));
-
-        if (text && strcmp(json_object_iter_key(at), "id") != 0 && contains_word(text, word))
+    for (void *at = json_object_iter(value); at; at = json_object_iter_next(value, at))
+        if ((!skipped || strcmp(json_object_iter_key(at), skipped) != 0) &&
+            has_word(json_object_iter_value(at), word, NULL))
             return true;
-    }
-    return false;
+    for (size_t i = 0; i < json_array_size(value); i++)
+        if (has_word(json_array_get(value, i), word, NULL))
+            return true;
+    return json_is_string(value) && contains_word(json_string_value(value), word);
 }
 
 /* Is the word written in a line as it is, without escapes? */
@@ -371,7 +454,7 @@ static void search_line(const struct activity_query *query, json_t *page, const 
     if (query->tenant)
         hide_from_tenant(entry);
     for (const char *const *word = query->words; *word && matches; word++)
-        matches = has_word(entry, *word);
+        matches = has_word(entry, *word, "id");
     if (matches)
         activity_page_add(page, entry, query->limit);
     json_decref(entry);
@@ -411,26 +494,17 @@ static int search_stream(const char *directory, enum activity_stream stream,
     return rc;
 }
 
-static int search_copies(const char *directory, const struct activity_query *query, json_t *page, char *text)
+struct copy_search {
+    const struct activity_query *query;
+    json_t *page;
+    char *text;
+};
+
+static int search_copy(const char *copy, void *arg)
 {
-    DIR *listing = opendir(directory);
-    char path[PATH_MAX];
-    int rc = 0;
+    const struct copy_search *s = arg;
 
-    if (!listing)
-        return errno == ENOENT ? 0 : -errno;
-    for (const struct dirent *entry; rc == 0 && (entry = readdir(listing));) {
-        struct slice name = slice_str(entry->d_name);
-        uint64_t node;
-
-        if (!slice_starts(name, SLICE(COPY_PREFIX)) ||
-            !slice_u64(slice_from(name, strlen(COPY_PREFIX)), &node))
-            continue;
-        snprintf(path, sizeof path, "%s/%s", directory, entry->d_name);
-        rc = search_stream(path, ACTIVITY_CHANGES, query, page, text);
-    }
-    closedir(listing);
-    return rc;
+    return search_stream(copy, ACTIVITY_CHANGES, s->query, s->page, s->text);
 }
 
 int activity_search(const char *directory, const struct activity_query *query, json_t *page)
@@ -442,7 +516,7 @@ int activity_search(const char *directory, const struct activity_query *query, j
     for (enum activity_stream stream = 0; rc == 0 && stream < ACTIVITY_STREAMS; stream++)
         rc = search_stream(directory, stream, query, page, text);
     if (rc == 0)
-        rc = search_copies(directory, query, page, text);
+        rc = each_copy(directory, search_copy, &(struct copy_search){query, page, text});
     free(text);
     return rc;
 }

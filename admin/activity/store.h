@@ -28,17 +28,22 @@ enum activity_stream {
 };
 uint32_t activity_segments_max(enum activity_stream stream);
 
-/* Appends whole lines durably, and removes the oldest segments past the limit. Makes the directory. -errno. */
+/* Appends whole lines durably. Makes the directory. A stream that is full loses its oldest segment, but the changes
+ * refuse the lines with -E_LIMIT instead, so that no flood can push one out. Also -errno. */
 int activity_append(const char *directory, enum activity_stream stream, struct slice lines);
 /* The same for the copy of that node's changes, which has its own space. */
 int activity_append_copy(const char *directory, uint32_t node, struct slice lines);
 
+/* Removes the segments of all streams and copies that were last written before this Unix time. */
+int activity_expire(const char *directory, int64_t before_s);
+
 struct activity_cursor {
     uint64_t segment, offset;
 };
-/* Adds the next whole lines of the changes to 'lines', as ASCII, and moves the cursor behind them. A cursor that names
- * no place begins at the oldest line. */
-int activity_read(const char *directory, struct activity_cursor *cursor, struct text *lines);
+/* Adds the next whole lines of the stream to 'lines', as ASCII, and moves the cursor behind them. A cursor that names
+ * no place begins at the oldest line, and '*ret_missed' says whether its segment has been removed. */
+int activity_read(const char *directory, enum activity_stream stream, struct activity_cursor *cursor,
+                  struct text *lines, bool *ret_missed);
 
 struct activity_query {
     const char *from, *before;                 /* Bounds of the IDs, or of their beginnings; "": none. */

@@ -56,8 +56,8 @@ static int require_keys(const struct cloud *cloud, struct error *err)
 }
 
 /* A secret that does not open stays sealed: the other destinations must go on, and a new secret can be set. */
-WAITS static int open_member(struct cloud *cloud, json_t *object, const char *name, const char *sealed_name,
-                             struct slice context, struct arena *arena, struct error *err)
+int alert_member_open(struct cloud *cloud, json_t *object, const char *name, const char *sealed_name,
+                      struct slice context, struct arena *arena, struct error *err)
 {
     struct slice text = slice_str(json_text_of(object, sealed_name));
     const char *secret = NULL;
@@ -87,12 +87,12 @@ int alert_settings_read(struct cloud *cloud, struct alert_settings **ret_setting
 
     arena_init(&arena, SECRETS_BYTES_MAX);
     if (rc == 0)
-        rc = open_member(cloud, record, "password", "sealed_password", password_context(record, &arena),
-                         &arena, err);
+        rc = alert_member_open(cloud, record, "password", "sealed_password", password_context(record, &arena),
+                               &arena, err);
     json_object_del(record, "sealed_password");
     for (size_t i = 0; rc == 0 && i < json_array_size(listed); i++)
-        rc = open_member(cloud, json_array_get(listed, i), "webhook", "sealed_webhook", SLICE(URL_CONTEXT),
-                         &arena, err);
+        rc = alert_member_open(cloud, json_array_get(listed, i), "webhook", "sealed_webhook",
+                               SLICE(URL_CONTEXT), &arena, err);
     arena_done(&arena);
     if (rc) {
         json_decref(record);
@@ -102,8 +102,8 @@ int alert_settings_read(struct cloud *cloud, struct alert_settings **ret_setting
     return *ret_settings ? 0 : -ENOMEM;
 }
 
-static int seal_member(struct cloud *cloud, json_t *object, const char *name, const char *sealed_name,
-                       struct slice context, struct arena *arena, struct error *err)
+int alert_member_seal(struct cloud *cloud, json_t *object, const char *name, const char *sealed_name,
+                      struct slice context, struct arena *arena, struct error *err)
 {
     struct slice sealed;
 
@@ -140,11 +140,11 @@ int alert_settings_write(struct cloud *cloud, const struct alert_settings *setti
     if (!record)
         return -ENOMEM;
     arena_init(&arena, SECRETS_BYTES_MAX);
-    int rc = seal_member(cloud, record, "password", "sealed_password", password_context(record, &arena),
-                         &arena, err);
+    int rc = alert_member_seal(cloud, record, "password", "sealed_password", password_context(record, &arena),
+                               &arena, err);
     for (size_t i = 0; rc == 0 && i < json_array_size(listed); i++)
-        rc = seal_member(cloud, json_array_get(listed, i), "webhook", "sealed_webhook", SLICE(URL_CONTEXT),
-                         &arena, err);
+        rc = alert_member_seal(cloud, json_array_get(listed, i), "webhook", "sealed_webhook",
+                               SLICE(URL_CONTEXT), &arena, err);
     if (rc == 0) {
         assert(!json_object_get(record, "password"));
         rc = alert_record_write(cloud, ALERT_SETTINGS_KEY, record, revision);

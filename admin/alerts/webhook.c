@@ -162,17 +162,32 @@ int webhook_send(struct env *env, const struct destination *destination, const s
     return rc;
 }
 
-int webhook_fetch_heartbeat(struct env *env, const struct destination *destination, struct error *err)
+WAITS static int send_plain(struct env *env, const struct destination *destination,
+                            const struct format_request *request, struct error *err)
 {
-    const struct format_request request = {"GET", destination->heartbeat, .body = ""};
     struct transfer t;
 
     assert(!destination->tenant_origins);
-    int rc = exchange(env, destination, &request, env_now(env) + FETCH_S * NS_PER_S, &t, err);
+    int rc = exchange(env, destination, request, env_now(env) + FETCH_S * NS_PER_S, &t, err);
     if (rc == 0 && t.status / 100 != 2)
-        rc = report_refusal("the server", &t, request.url, err);
+        rc = report_refusal("the server", &t, request->url, err);
     text_done(&t.answer);
     return rc;
+}
+
+int webhook_send_json(struct env *env, const struct destination *destination, const char *json,
+                      struct error *err)
+{
+    const struct format_request request = {
+        "POST", destination->webhook.url, json, {"Content-Type: application/json"}, .header_count = 1};
+
+    return send_plain(env, destination, &request, err);
+}
+
+int webhook_fetch_heartbeat(struct env *env, const struct destination *destination, struct error *err)
+{
+    return send_plain(env, destination, &(struct format_request){"GET", destination->heartbeat, .body = ""},
+                      err);
 }
 
 static int read_token(struct transfer *t, const char *secret_url, struct arena *arena, const char **ret_token,

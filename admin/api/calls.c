@@ -206,6 +206,10 @@ const struct admin_call admin_calls[] = {
      .members = {M("words", LIST, 0), M("project", TEXT, 0), M("tenant", FLAG, 0), M("from", TEXT, 0), M("before", TEXT, 0),
                  M("limit", COUNT, ADMIN_REQUIRED)}},
     {GET(NULL, NULL, activity_call_lines), AT(NODE, "activity-lines"), .members = {M("segment", COUNT, 0), M("offset", COUNT, 0)}},
+    {GET(NULL, NULL, activity_call_unsent), AT(NODE, "activity-unsent"), .members = {M("cursors", LIST, 0)}},
+    {GET("/activity-log", NULL, activity_call_settings)},
+    {POST("/activity-log/set", NULL, activity_call_set),
+     .members = {M("keep_days", COUNT, 0), M("syslog", TEXT, 0), M("webhook", TEXT, 0), M("ca", TEXT, 0)}},
     {GET(NULL, "/history", history_call), .members = {M("span", TEXT, 0), M("node", TEXT, 0), M("server", TEXT, 0)}},
     {GET(NULL, NULL, history_call_here), AT(NODE, "history"), .members = {M("span", COUNT, 0), M("first", COUNT, 0), M("server", TEXT, 0)}},
 

@@ -85,7 +85,10 @@ static void note_forbidden(struct cloud *cloud, const struct admin_call *call, s
         return;
     rq->service = "operator";
     rq->action = call->path[ADMIN_API];
-    activity_note_call(cloud, rq, NULL, project, -EACCES);
+    struct activity_scope scope;
+    activity_begin(&scope, cloud, rq);
+    activity_note_call(&scope, NULL, project, -EACCES);
+    activity_end(&scope);
 }
 
 bool admin_api_may_read(void *ctx, struct http_request *rq)
@@ -122,6 +125,8 @@ WAITS static int run(const struct operator_door *door, const struct admin_call *
         rc = admin_check(call, door->via, request, err);
     if (rc == 0 && door->of_project && json_object_set_new(request, "project", json_string(who.project_id)))
         rc = -ENOMEM;
+    struct activity_scope scope;
+    activity_begin(&scope, cloud, rq);
     if (rc == 0 && api && call->where != ADMIN_HERE)
         rc = node_call(cloud, call, request, ret_answer, err);
     else if (rc == 0)
@@ -129,7 +134,8 @@ WAITS static int run(const struct operator_door *door, const struct admin_call *
     if (api && strcmp(call->method, "POST") == 0)
         log_info("admin.call", "path=%s user=%s code=%s", call->path[ADMIN_API], who.user_id, error_name(rc));
     if (!door->lenient && strcmp(call->method, "POST") == 0)
-        activity_note_call(cloud, rq, request, door->of_project ? who.project_id : "", rc);
+        activity_note_call(&scope, request, door->of_project ? who.project_id : "", rc);
+    activity_end(&scope);
     json_decref(request);
     return rc;
 }

@@ -99,6 +99,15 @@ static const struct action {
         {"false_claim", "has had a port claimed by another machine on the physical network", "",
          "look for a copy of this cloud on that network, such as a restored one, and disconnect it", 0,
          HOUR_S},
+    [ATTENTION_ACTIVITY_FULL] = {"activity_full", "has no room to keep more changes in its ", "",
+                                 "look for a flood with 'ringstack activity'; free space in the data "
+                                 "directory, or lower --keep-days of "
+                                 "'ringstack activity-log set'",
+                                 0, 0},
+    [ATTENTION_ACTIVITY_UNSENT] =
+        {"activity_unsent", "cannot send the activity log to the ", "",
+         "bring the receiver back, or correct it with 'ringstack activity-log set' or 'ringstack target set'",
+         MINUTE_S, 0},
     [ATTENTION_SMART] = {"smart", "no longer gets SMART data from the disk ", "",
                          "run 'smartctl -a' on that disk, and check its cable", 0, 25 * MINUTE_S},
     [ATTENTION_RESERVE] = {"reserve", "keeps too little memory from its servers", "",

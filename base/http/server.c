@@ -203,7 +203,7 @@ static void access_log(struct http_connection *c, int64_t ns)
 {
     struct http_request *rq = &c->rq;
     struct slice         target = http_target_for_logs(&rq->arena, rq->target);
-    char peer[CONN_ADDRESS_MAX], path[512], method[32], user[80], project[80];
+    char peer[CONN_ADDRESS_MAX], path[512], method[32], user[80], project[80], name[160];
     const char *how = c->reply.aborted ? " end=aborted" : c->reply.rc || c->body.rc ? " end=client" : "";
 
     conn_peer(c->conn, peer, sizeof peer);
@@ -213,10 +213,12 @@ static void access_log(struct http_connection *c, int64_t ns)
     log_escape(method, sizeof method, rq->method.data, rq->method.size);
     log_escape(user, sizeof user, rq->user.data, rq->user.size);
     log_escape(project, sizeof project, rq->project.data, rq->project.size);
+    struct slice caller = slice_str(c->reply.subject.caller ? c->reply.subject.caller : "");
+    log_escape(name, sizeof name, caller.data, caller.size);
     log_info("http.request", "server=%s peer=%s method=%s path=\"%s\" status=%d in=%llu out=%llu us=%lld action=%s "
-             "user=\"%s\" project=\"%s\"%s", c->logged_as->name, peer, *method ? method : "-", path, c->reply.status,
+             "user=\"%s\" project=\"%s\"%s%s%s%s", c->logged_as->name, peer, *method ? method : "-", path, c->reply.status,
              (unsigned long long)c->received, (unsigned long long)c->reply.sent, (long long)(ns / 1000),
-             rq->action ? rq->action : "-", user, project, how);
+             rq->action ? rq->action : "-", user, project, *name ? " user_name=\"" : "", name, *name ? "\"" : "", how);
 }
 
 void http_server_serve(struct http_server *server, struct http_request *rq)

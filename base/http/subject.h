@@ -8,6 +8,7 @@ struct http_request;
 struct http_subject {
     const char *id, *name;
     const char *project; /* Whose it is, if that may differ from the token's project; "": no project's. */
+    const char *caller;  /* The name of the request's user, where the user's ID tells a reader nothing. */
 };
 
 /* Copies the members that are not NULL. Does nothing for a request that one service makes of another. */

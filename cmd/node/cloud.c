@@ -257,9 +257,12 @@ struct noted_service {
 WAITS static void serve_and_note(void *arg, struct http_request *rq)
 {
     const struct noted_service *service = arg;
+    struct activity_scope       scope;
 
+    activity_begin(&scope, service->cloud, rq);
     service->handler(service->ctx, rq);
-    activity_note_request(service->cloud, rq);
+    activity_note_request(&scope);
+    activity_end(&scope);
 }
 
 int cloud_listen(struct cloud *cloud, unsigned rank, http_handler handler, void *ctx, struct error *err)

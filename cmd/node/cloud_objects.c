@@ -100,7 +100,9 @@ WAITS static void objects_handle(void *ctx, struct http_request *rq)
 {
     struct dialects *dialects = ctx;
     struct event_origin origin;
+    struct activity_scope scope;
 
+    activity_begin(&scope, dialects->loop->cloud, rq);
     notifier_add_origin(dialects->loop->events, rq, &origin);
     bool swift_host = swift_claims_host(&dialects->swift, rq) && !s3_auth_present(rq);
     bool website = !rq->mounted && s3_website_bucket(&dialects->s3, rq->host, &(struct slice){0});
@@ -115,7 +117,8 @@ WAITS static void objects_handle(void *ctx, struct http_request *rq)
     event_origin_remove(&origin);
     if (rq->service && (strcmp(rq->service, "s3") == 0 || strcmp(rq->service, "swift") == 0))
         metering_count_request(dialects->loop, rq);
-    activity_note_request(dialects->loop->cloud, rq);
+    activity_note_request(&scope);
+    activity_end(&scope);
 }
 
 struct http_server *cloud_objects_server(const struct cloud_loop *loop)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/attention.h"
+#include "base/change.h"
 #include "base/log.h"
 #include "identity/api/totp_api.h"
 #include "identity/key_use.h"
@@ -47,8 +48,10 @@ static void show(struct identity *identity, const ProtobufCMessage *record, json
     if (rc)
         log_error("identity.credential", "id=\"%s\" error=%s", credential->id, error_name(rc));
     json_object_set_new(object, "blob", rc ? json_null() : json_stringn((const char *)blob.data, blob.size));
-    if (rc == 0)
+    if (rc == 0) {
+        change_disclose("credential", credential->id, record, credential->user_id);
         explicit_bzero((void *)(uintptr_t)blob.data, blob.size);
+    }
     arena_done(&arena);
 }
 

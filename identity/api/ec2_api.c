@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/change.h"
 #include "identity/key_use.h"
 #include "identity/maker.h"
 #include "identity/resource.h"
@@ -29,6 +30,7 @@ static json_t *ec2_json(struct identity *identity, const Rs__IdentityCredential 
         snprintf(name, sizeof name, "%.*s", SLICE_ARG(ec2.access));
         api_self(identity, object, path, name);
         json_decref(ec2.json);
+        change_disclose("credential", record->id, &record->base, record->user_id);
     }
     if (blob.size)
         explicit_bzero((void *)(uintptr_t)blob.data, blob.size);

@@ -7,6 +7,7 @@
 #include "base/http/subject.h"
 #include "base/log.h"
 #include "identity/key_use.h"
+#include "identity/names.h"
 #include "proxy/aws/call.h"
 #include "proxy/aws/account.h"
 #include "proxy/aws/auth.h"
@@ -125,6 +126,7 @@ static int identify(struct aws_call *c)
     c->who = who;
     key_use_note(c->aws->identity, auth->who ? who->via_id : "", options.now_s);
     c->rq->user = slice_str(who->user_id);
+    identity_name_caller(c->rq, who);
     c->rq->project = slice_str(who->project_id);
     task_charge_project(c->rq->project);
     return 0;

@@ -5,6 +5,7 @@
 
 #include <xxhash.h>
 
+#include "proxy/object/bucket_flow.h"
 #include "storage/row/row_stats.h"
 
 enum { ACCOUNT_ARENA_MAX = 512 * 1024, STATS_PAGE = 1000 };
@@ -74,6 +75,7 @@ int account_get(struct object_service *s, struct slice account, int64_t deadline
 /* --- Metadata. --- */
 
 struct account_edit {
+    struct slice                 account;
     const struct config_changes *changes;
     uint64_t                     now_us;
 };
@@ -108,6 +110,7 @@ static int account_decide(void *ctx, const struct row_state *now, struct arena *
     if (rc)
         return rc;
     config->modified_us = edit->now_us;
+    settings_propose(SLICE("account"), account_project_id(edit->account), now, &config->base, arena);
     meta = record_pack(arena, &config->base);
     if (!meta.data)
         return error_set(err, -ENOMEM, "too much metadata");
@@ -120,7 +123,7 @@ static int account_decide(void *ctx, const struct row_state *now, struct arena *
 int account_update(struct object_service *s, struct slice account, const struct config_changes *changes,
                    int64_t deadline, struct arena *arena, struct error *err)
 {
-    struct account_edit edit = { .changes = changes, .now_us = service_now_us(s) };
+    struct account_edit edit = { .account = account, .changes = changes, .now_us = service_now_us(s) };
     struct held         held;
     int                 rc = held_account(s, account, ACCOUNT_CONTAINERS, &held, err);
 

@@ -4,6 +4,7 @@
  *
  *   versioning   OFF --> ENABLED <--> SUSPENDED; never OFF again
  *   lock         once on it stays on, and so does versioning */
+#include "base/change.h"
 #include "proxy/object/guard.h"
 #include "proxy/object/replication.h"
 #include "proxy/object/service.h"
@@ -97,6 +98,17 @@ int settings_differ(const struct row_state *now, const ProtobufCMessage *setting
     return now->exists && packed.data && slice_equal(packed, pb_slice(now->value->meta)) ? -EALREADY : 0;
 }
 
+void settings_propose(struct slice kind, struct slice name, const struct row_state *now, const ProtobufCMessage *next,
+                      struct arena *arena)
+{
+    if (!change_watcher())
+        return;
+    change_forget();   /* A decision can be made several times. */
+    change_propose(&(struct record_change) {
+        .kind = kind, .id = name, .after = next,
+        .before = now->exists ? record_unpack(arena, next->descriptor, pb_slice(now->value->meta)) : NULL });
+}
+
 WAITS int settings_update(struct object_service *s, const struct shard *shard, row_decide decide, void *ctx,
                           int64_t deadline, struct arena *arena, struct error *err)
 {
@@ -108,6 +120,7 @@ WAITS int settings_update(struct object_service *s, const struct shard *shard, r
         rc = decide(ctx, &now, arena, &next, err);
     if (rc == 0)
         rc = row_update(s->options.rows, shard, SLICE_NONE, decide, ctx, deadline, arena, NULL, NULL, err);
+    change_settle(rc == -EALREADY ? 0 : rc);   /* After a proposal, that can be the work of an earlier attempt. */
     if (rc == -EALREADY && err)
         err->code = 0;
     return rc == -EALREADY ? 0 : rc;
@@ -182,6 +195,8 @@ static int config_decide(void *ctx, const struct row_state *now, struct arena *a
         rc = config_change(config, edit, now, arena, err);
     else
         rc = config_move(config, edit, row_config_same(now, edit->expect), err);
+    if (rc == 0 && edit->kind == EDIT_CHANGE)
+        settings_propose(SLICE("bucket"), pb_slice(config->name), now, &config->base, arena);
     return rc ? rc : config_value(config, arena, ret_value, err);
 }
 

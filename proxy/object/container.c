@@ -2,6 +2,7 @@
  * configuration row, container_delete.c the end. */
 #include <stdlib.h>
 
+#include "base/change.h"
 #include "base/hlc.h"
 #include "base/counter.h"
 #include "base/text.h"
@@ -343,6 +344,8 @@ WAITS static int create_new(struct object_service *s, struct slice account, stru
         rc = end_earlier_links(&n.config, deleted_s, &arena, err);
     if (rc == 0)
         rc = create_rows(s, &n, policy, &arena, deadline, err);
+    change_propose(&(struct record_change) { SLICE("bucket"), name, .after = &n.config.base });
+    change_settle(rc);
     if (rc == -EEXIST) {
         /* Another request made it meanwhile: what was written here is closed for good. */
         struct config_edit seal = { .kind = EDIT_SEAL }, kill = { .kind = EDIT_KILL };

@@ -5,6 +5,7 @@
  * They are removed while the container is still live, since a sealed one takes no writes; if under the seal a row of
  * any kind is there again, the container is opened again. The rows that a cut keeps sort before all those. They do not
  * count, and go when the cut ends. */
+#include "base/change.h"
 #include "base/counter.h"
 #include "base/log.h"
 #include "proxy/object/service.h"
@@ -162,6 +163,8 @@ WAITS static int seal_and_kill(struct object_service *s, struct container *c, in
         return rc;
     }
     rc = config_update(s, c->shard.id, c->policy, &next, deadline, NULL, err);
+    change_propose(&(struct record_change) { SLICE("bucket"), c->name, .before = &c->config->base });
+    change_settle(rc);
     if (rc == 0)
         *ret_dead = true;
     return rc;

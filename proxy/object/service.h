@@ -112,6 +112,9 @@ int config_apply(Rs__ContainerConfig *config, const struct config_changes *chang
                  struct arena *arena, struct error *err);
 int config_value(const Rs__ContainerConfig *config, struct arena *arena, Rs__RowValue **ret_value,
                  struct error *err);
+/* For the 'decide' of settings_update(): tells the activity log of the settings that are to replace those in 'now'. */
+void settings_propose(struct slice kind, struct slice name, const struct row_state *now, const ProtobufCMessage *next,
+                      struct arena *arena);
 /* Changes the settings in the shard's configuration row. 'decide' returns -EALREADY if they are as wanted: nothing is
  * written then, not even a promise. */
 WAITS int settings_update(struct object_service *s, const struct shard *shard, row_decide decide, void *ctx,

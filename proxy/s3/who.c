@@ -4,6 +4,7 @@
 
 #include "base/schedule/flow_usage.h"
 #include "identity/key_use.h"
+#include "identity/names.h"
 #include "proxy/object/checksum.h"
 #include "proxy/s3/body.h"
 #include "proxy/s3/receive.h"
@@ -38,6 +39,7 @@ int s3_become(struct s3_call *c, const struct identity_context *who)
     c->who = copy;
     key_use_note(c->s3->identity, copy->via == IDENTITY_DIRECT ? copy->via_id : "", env_wall(c->rq->env) / NS_PER_S);
     c->rq->user = slice_str(copy->user_id);
+    identity_name_caller(c->rq, copy);
     c->rq->project = slice_str(copy->project_id);
     task_charge_project(c->rq->project);
     return 0;

@@ -2,6 +2,7 @@
 #include <openssl/crypto.h>
 
 #include "base/base64.h"
+#include "base/change.h"
 #include "base/gcm.h"
 #include "base/text.h"
 #include "proxy/kms/wrap.h"
@@ -62,6 +63,8 @@ int secret_payload(struct barbican *barbican, struct rest_call *call, const stru
     gcm_free(gcm);
     OPENSSL_cleanse((void *)key.data, key.size);
     *ret_plain = slice_of(plain, secret->payload.len - GCM_TAG_BYTES);
+    if (rc == 0)
+        change_disclose("secret", secret->id, &secret->base, secret->creator_id);
     return rc ? key_service_failed(call, rc) : 0;
 }
 

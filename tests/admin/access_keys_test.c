@@ -151,6 +151,8 @@ static void roles__have_their_rights_on_records_of_others(struct cloud_model *m)
         {"recover/1", "wwwr"},
         {"backup-time", "wwrr"},
         {"secrets-replacement", "wrrr"},
+        {"activity/keep-days", "wwrr"},
+        {"activity/receivers", "ww--"},
         {"nova/keypair/1", "ww--"},
         {"nova/" LARGE_TXN_LOCK, "ww-r"},
         {"nova/action/1/1", "ww-r"},

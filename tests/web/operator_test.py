@@ -304,6 +304,7 @@ def activity(site):
     browser.audit('activity')
     browser.act(name, '@activity.details')
     browser.sees('POST /v3/groups')
+    browser.sees('domain_id: default')
     browser.press('@dialog.close')
 
 

@@ -9,6 +9,7 @@ import { withBeneath } from '../pages/narrow'
 import { tell } from '../ui/dialog'
 import { Facts, Head } from '../ui/parts'
 import { type Column, Table } from '../ui/table'
+import { Changes } from './changes'
 import { findEntries, type Found, resultOf } from './find'
 import { sentenceOf } from './sentence'
 import { results } from './vocabulary'
@@ -35,6 +36,7 @@ const showDetails = (e: Entry) =>
                 ['activity.request', e.request],
                 ['activity.requestId', e.request_id],
                 ['activity.detail', e.detail],
+                ['activity.changes', e.changes && <Changes key="changes" {...e} />],
             ]}
         />,
     )

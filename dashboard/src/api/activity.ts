@@ -1,4 +1,14 @@
 // Responses of admin/activity.
+export interface Change {
+    op: 'create' | 'update' | 'delete' | 'write' | 'read'
+    kind: string
+    id?: string
+    name?: string
+    project?: string
+    owner?: string
+    fields?: { field: string; old?: string; new?: string; hidden?: boolean }[]
+}
+
 export interface Entry {
     id: string
     time: string
@@ -17,6 +27,8 @@ export interface Entry {
     request?: string
     request_id?: string
     detail?: string
+    changes?: Change[]
+    omitted?: number
 }
 
 export interface Job {

@@ -1,6 +1,7 @@
 /* The files of the activity log: their bound, searches, copies, and damage. */
 #include "admin/activity/store.h"
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -87,45 +88,81 @@ static void search__gives_the_newest_matches_once_in_any_order_of_writing(void *
     expect(*state, (struct activity_query){.words = {"name"}}, "");
 }
 
+static const char *segment_path(const char *directory, const char *stream, uint32_t number)
+{
+    static char path[256];
+
+    snprintf(path, sizeof path, "%s/%s.%u", directory, stream, number);
+    return path;
+}
+
+/* Makes the segments up to 'count' full ones, with holes. */
+static void fill(const char *directory, const char *stream, uint32_t count)
+{
+    for (uint32_t i = 1; i <= count; i++) {
+        FILE *file = fopen(segment_path(directory, stream, i), "a");
+
+        assert_non_null(file);
+        assert_int_equal(ftruncate(fileno(file), ACTIVITY_SEGMENT_BYTES), 0);
+        fclose(file);
+    }
+}
+
 static void stream__keeps_its_bound_and_pushes_out_no_other(void **state)
 {
     uint32_t segments = activity_segments_max(ACTIVITY_ATTEMPTS), files = 0;
-    char path[256];
+    struct activity_cursor cursor = {.segment = 1};
+    struct text lines = {.limit = 2 * (size_t)ACTIVITY_BATCH_BYTES};
+    bool missed = false;
     struct stat st;
 
     append(*state, ACTIVITY_CHANGES, 1, 1, 0);
-    for (uint32_t i = 0; i < 5 * (segments + 2); i++)
-        append(*state, ACTIVITY_ATTEMPTS, 200 * (int)(i + 1), 200, 1200);
+    fill(*state, "attempts", segments);
+    for (int i = 0; i < 10; i++)
+        append(*state, ACTIVITY_ATTEMPTS, 200 * (i + 2), 200, 1200);
     for (uint32_t i = 0; i < 2 * segments; i++) {
-        snprintf(path, sizeof path, "%s/attempts.%u", (char *)*state, i);
-        if (stat(path, &st) != 0)
+        if (stat(segment_path(*state, "attempts", i), &st) != 0)
             continue;
         files++;
         assert_in_range(st.st_size, 1, ACTIVITY_SEGMENT_BYTES + ACTIVITY_BATCH_BYTES);
     }
     assert_int_equal(files, segments);
     expect(*state, (struct activity_query){.before = "000000000000000000000300"}, "1 ");
-    expect(*state, (struct activity_query){.limit = 1}, "10199 ");
+    expect(*state, (struct activity_query){.limit = 1}, "2399 ");
+    assert_int_equal(activity_read(*state, ACTIVITY_ATTEMPTS, &cursor, &lines, &missed), 0);
+    assert_true(missed);
+    text_done(&lines);
+}
+
+static void changes__leave_only_by_their_age(void **state)
+{
+    const struct slice line = SLICE("{\"id\":\"000000000000000000000002\"}\n");
+    const struct timespec old[2] = {{.tv_sec = 1000}, {.tv_sec = 1000}};
+
+    fill(*state, "changes", activity_segments_max(ACTIVITY_CHANGES));
+    assert_int_equal(activity_append(*state, ACTIVITY_CHANGES, line), -E_LIMIT);
+    assert_int_equal(utimensat(AT_FDCWD, segment_path(*state, "changes", 1), old, 0), 0);
+    assert_int_equal(activity_expire(*state, 1000), 0);
+    assert_int_equal(access(segment_path(*state, "changes", 1), F_OK), 0);
+    assert_int_equal(activity_expire(*state, 1001), 0);
+    assert_int_not_equal(access(segment_path(*state, "changes", 1), F_OK), 0);
+    assert_int_equal(access(segment_path(*state, "changes", 2), F_OK), 0);
+    assert_int_equal(activity_expire(*state, INT64_MAX), 0);
+    assert_int_equal(activity_append(*state, ACTIVITY_CHANGES, line), 0);
 }
 
 static void copy__of_one_node_pushes_out_no_other(void **state)
 {
-    char path[256];
+    const struct slice line = SLICE("{\"id\":\"000000000000000000000001\"}\n");
+    char path[128];
 
-    assert_int_equal(activity_append_copy(*state, 1, SLICE("{\"id\":\"000000000000000000000001\"}\n")), 0);
-    /* Segments of node 2 that are full and past the bound, as holes. */
     snprintf(path, sizeof path, "%s/copy.2", (char *)*state);
     assert_int_equal(mkdir(path, 0700), 0);
-    for (uint32_t i = 1; i <= activity_segments_max(ACTIVITY_CHANGES); i++) {
-        snprintf(path, sizeof path, "%s/copy.2/changes.%u", (char *)*state, i);
-        FILE *file = fopen(path, "w");
-        assert_non_null(file);
-        assert_int_equal(ftruncate(fileno(file), ACTIVITY_SEGMENT_BYTES), 0);
-        fclose(file);
-    }
+    fill(path, "changes", activity_segments_max(ACTIVITY_CHANGES));
+    assert_int_equal(activity_append_copy(*state, 2, line), -E_LIMIT);
+    assert_int_equal(activity_append_copy(*state, 1, line), 0);
+    assert_int_equal(activity_expire(*state, INT64_MAX), 0);
     assert_int_equal(activity_append_copy(*state, 2, SLICE("{\"id\":\"000000000000000000000002\"}\n")), 0);
-    snprintf(path, sizeof path, "%s/copy.2/changes.1", (char *)*state);
-    assert_int_not_equal(access(path, F_OK), 0);
     expect(*state, (struct activity_query){0}, "2 1 ");
 }
 
@@ -174,7 +211,7 @@ static size_t count_next_lines(const char *directory, struct activity_cursor *cu
         struct text lines = {.limit = 2 * (size_t)ACTIVITY_BATCH_BYTES};
 
         before = count;
-        assert_int_equal(activity_read(directory, cursor, &lines), 0);
+        assert_int_equal(activity_read(directory, ACTIVITY_CHANGES, cursor, &lines, &(bool){false}), 0);
         for (size_t i = 0; i < lines.size; i++)
             count += lines.data[i] == '\n';
         assert_true(lines.size == 0 || lines.data[lines.size - 1] == '\n');
@@ -226,6 +263,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(search__gives_the_newest_matches_once_in_any_order_of_writing),
         TEST(stream__keeps_its_bound_and_pushes_out_no_other),
+        TEST(changes__leave_only_by_their_age),
         TEST(copy__of_one_node_pushes_out_no_other),
         TEST(seal__has_the_range_of_ids_in_any_order_of_writing),
         TEST(search__skips_a_segment_by_its_seal),

@@ -80,7 +80,7 @@ def test_changes(cloud, admin, demo):
         s3.delete_bucket(Bucket='pail')
         until('not all are noted', lambda: len(found(admin, '/box') + found(admin, '/pail')) == 4)
         check([entry['action'] for entry in found(admin, '/pail')] == ['DeleteBucket', 'CreateBucket'])
-        check(not found(admin, 'thing'))
+        check(not found(admin, '/thing'))
 
 
 def status_of(url, body, token=''):

@@ -28,7 +28,8 @@ METRICS_RANK = 12
 ASK_NO_NODE = {('dev',), ('doctor',), ('cluster', 'init')}
 END_THE_DRILL = {('cluster', 'shutdown'), ('cluster', 'reset-admin')}
 NEW_COMMANDS = ('cluster plain-http', 'user keys admin', 'user hand-over admin', 'exposure', 'encryption status',
-                'encryption on --all', 'encryption off --all')
+                'encryption on --all', 'encryption off --all', 'activity-log show',
+                'activity-log set --keep-days 400')
 
 
 class Operator:
