@@ -10,7 +10,7 @@ enum { WALK_ENDED = 1, PAGE_VERSIONS_MAX = 10000 /* S3 sends up to 1,000. */ };
 
 /* The control store comes last, since its backups lead to the others. */
 const char *const target_backup_folders[] = {"bucket-backups/", "bucket-catalog/", "volume-backups/",
-                                             "control-store/", NULL};
+                                             "activity/",       "control-store/",  NULL};
 
 int target_folder_of(struct slice key)
 {
