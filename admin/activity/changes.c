@@ -209,7 +209,7 @@ static void read_stored(json_t *fields, const struct stored *row, const struct s
     else if (!slice_starts(*bytes, SLICE("{")))
         fields_add_text(fields, "value", *bytes);
     else if (json_parse(*bytes, CONTROL_VALUE_MAX, &json, NULL) == 0)
-        fields_of_json(fields, "", json);
+        fields_of_json(fields, json);
     json_decref(json);
     arena_done(&arena);
 }

@@ -1,6 +1,4 @@
-/* admin/activity/fields.c - see fields.h.
- *
- * Bytes are secret unless their type is listed here. A text is secret by its name. */
+/* admin/activity/fields.c - see fields.h. Texts and bytes are secret unless shown.c lists them. */
 #include "admin/activity/fields.h"
 
 #include <inttypes.h>
@@ -8,6 +6,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "admin/activity/shown.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "proto/event.pb-c.h"
@@ -16,6 +15,8 @@
 #include "proxy/object/object.h"
 #include "proxy/s3/acl.h"
 
+#define PEM_KEY "PRIVATE KEY-----"
+
 enum { PATH_BYTES = 256, TEXT_BYTES_MAX = 1024 * 1024, DEPTH_MAX = 8 };
 
 /* clang-format off */
@@ -23,17 +24,10 @@ enum { PATH_BYTES = 256, TEXT_BYTES_MAX = 1024 * 1024, DEPTH_MAX = 8 };
 static const char *const routine[] = {
     "created_at", "updated_at", "created_us", "modified_us", "state_us", "created_s", "changed_s", "revision",
     "request_id", "valid_until_us", "tokens_after_us", NULL};
-/* Parts of the names of secret fields. */
-static const char *const secret_parts[] = {"password", "hash", "secret", "token", "sealed", "access_key", "psk", NULL};
-/* Fields that hold free text or URLs, in which clients put passwords. */
-static const char *const secret_fields[] = {"user_data", "extra", "blob", "config", "input", "uri", NULL};
-static const char *const open_fields[] = {"secret_type", "token_project", NULL};
-/* Parts of the names that users and documents choose, as in "temp-url-key". */
+/* Parts of the names that users choose for secret metadata, as in "temp-url-key". */
 static const char *const secret_name_parts[] = {
-    "pass", "pwd", "secret", "token", "key", "credential", "auth", "sealed", "webhook", "heartbeat", "url", NULL};
-static const char *const types_with_plain_bytes[] = {
-    "ContainerConfig", "AccountConfig", "MetaItem", "Acl", "Grant", "LogSettings", "EventRule", "ReplicationRule", "ObjectJob",
-    NULL};
+    "pass", "pwd", "secret", "token", "key", "credential", "auth", "sealed", "webhook", "heartbeat", "url", "private",
+    "psk", "seed", "user_data", "user-data", "userdata", NULL};
 
 /* The documents of a bucket that are no text. */
 static const struct {
@@ -73,6 +67,28 @@ static void add_secret(json_t *fields, const char *path, struct slice bytes)
     if (bytes.size)
         json_object_set_new_nocheck(fields, path,
                                     json_integer((json_int_t)XXH3_64bits(bytes.data, bytes.size)));
+}
+
+/* Does the text have "scheme://user:password@host", or a key in PEM? */
+static bool holds_secret(struct slice text)
+{
+    bool in_authority = false, has_colon = false;
+
+    if (!text.data)
+        return false;
+    for (size_t i = 0; i < text.size; i++) {
+        if (slice_starts(slice_from(text, i), SLICE("://"))) {
+            in_authority = true;
+            has_colon = false;
+            i += strlen("//");
+        } else if (text.data[i] == '@' && in_authority && has_colon) {
+            return true;
+        } else {
+            has_colon |= text.data[i] == ':';
+            in_authority &= !strchr("/ \"\n", text.data[i]);
+        }
+    }
+    return memmem(text.data, text.size, PEM_KEY, strlen(PEM_KEY)) != NULL;
 }
 
 void fields_add_text(json_t *fields, const char *path, struct slice text)
@@ -150,14 +166,7 @@ static struct slice text_of(struct value v)
 
 static bool is_secret(const ProtobufCMessage *message, const ProtobufCFieldDescriptor *field)
 {
-    struct slice name = slice_str(field->name);
-
-    if (!is_text(field) || slice_is_one_of(name, open_fields))
-        return false;
-    if (field->type == PROTOBUF_C_TYPE_BYTES &&
-        !slice_is_one_of(slice_str(message->descriptor->short_name), types_with_plain_bytes))
-        return true;
-    return has_part(field->name, secret_parts) || slice_is_one_of(name, secret_fields);
+    return is_text(field) && !shown_field(message->descriptor, field);
 }
 
 static int64_t integer_of(struct value v)
@@ -229,6 +238,7 @@ static void add_values(struct walk w, const char *path, const ProtobufCMessage *
             text_lit(&text, ", ");
         write_value(&text, v);
     }
+    secret |= strstr(field->name, "url") && holds_secret(text_slice(&text));
     (secret ? add_secret : fields_add_text)(w.fields, path, text_slice(&text));
     text_done(&text);
 }
@@ -266,6 +276,9 @@ static bool add_pair(struct walk w, const char *path,
     bool cut = strlen(join_path(own, path, chosen)) == PATH_BYTES - 1;
     bool secret = is_secret(item, value) ||
                   (is_text(value) && !is_policy && (cut || has_part(own + strlen(path), secret_name_parts)));
+    /* Not of policies and a bucket's documents: their writer could hide a grant behind such a text. */
+    if (is_text(value) && !is_policy && strcmp(path, "documents") != 0 && count_values(item, value))
+        secret |= holds_secret(text_of(value_at(item, value, 0)));
     if (item->descriptor != &rs__meta_item__descriptor || !add_document(w, own, value_at(item, value, 0)))
         add_values((struct walk){w.fields, true, w.depth}, own, item, value, secret);
     return true;
@@ -328,22 +341,27 @@ void fields_of_message(json_t *fields, const ProtobufCMessage *message, bool zer
     add_message((struct walk){fields, zeros, 0}, "", message);
 }
 
-/* The parser bounds the nesting. */
-void fields_of_json(json_t *fields, const char *path, json_t *json) // NOLINT(misc-no-recursion)
+/* 'shown' is of the innermost member. The parser bounds the nesting. */
+static void add_json(json_t *fields, const char *path, json_t *json, bool shown) // NOLINT(misc-no-recursion)
 {
     char own[PATH_BYTES], position[24];
     const char *name;
     json_t *member;
 
     json_object_foreach(json, name, member)
-        fields_of_json(fields, join_path(own, path, slice_str(name)), member);
+        add_json(fields, join_path(own, path, slice_str(name)), member, shown_member(name));
     for (size_t i = 0; i < json_array_size(json); i++) {
         snprintf(position, sizeof position, "%zu", i + 1);
-        fields_of_json(fields, join_path(own, path, slice_str(position)), json_array_get(json, i));
+        add_json(fields, join_path(own, path, slice_str(position)), json_array_get(json, i), shown);
     }
     if (!json || json_is_object(json) || json_is_array(json))
         return;
     char *text = json_is_string(json) ? strdup(json_string_value(json)) : json_dumps(json, JSON_ENCODE_ANY);
-    (has_part(path, secret_name_parts) ? add_secret : fields_add_text)(fields, path, slice_str(text));
+    (shown ? fields_add_text : add_secret)(fields, path, slice_str(text));
     free(text);
+}
+
+void fields_of_json(json_t *fields, json_t *json)
+{
+    add_json(fields, "", json, false);
 }

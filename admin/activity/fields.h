@@ -11,7 +11,7 @@
 
 /* 'zeros': also the fields that are 0 or false. */
 void fields_of_message(json_t *fields, const ProtobufCMessage *message, bool zeros);
-void fields_of_json(json_t *fields, const char *path, json_t *json);
+void fields_of_json(json_t *fields, json_t *json);
 void fields_add_text(json_t *fields, const char *path, struct slice text);
 
 #endif
