@@ -7,6 +7,7 @@
 #include <xxhash.h>
 
 #include "admin/activity/private.h"
+#include "admin/activity/settings.h"
 #include "admin/alerts/project_alerts.h"
 #include "base/attention.h"
 #include "base/log.h"
@@ -205,7 +206,7 @@ WAITS static void write_batch(struct activity *a, struct batch *batch)
     a->failing = rc != 0;
     attention_note_write("the activity log", batch->rc);
     if (batch->stream == ACTIVITY_CHANGES)
-        attention_note(ATTENTION_ACTIVITY_FULL, "activity log", batch->diverted ? -E_LIMIT : 0, "");
+        activity_note_full(a, batch->diverted);
     text_done(&batch->lines);
     *batch = (struct batch){batch->directory, batch->stream, .lines = {.limit = ACTIVITY_BATCH_BYTES}};
 }

@@ -46,6 +46,8 @@ struct activity {
     struct activity_sender senders[ACTIVITY_RECEIVERS];
     struct credit writing;
     bool failing;
+    bool full;         /* The last changes found no room in their stream. */
+    int64_t expire_at; /* By env_now(). */
     struct activity_searches searches;
     struct alert_watch health;
     struct told logged; /* The problems of health whose end the log does not have yet. */

@@ -8,13 +8,14 @@
 #include "admin/alerts/records.h"
 #include "admin/backup/protect/protection_private.h"
 #include "admin/rehearsal.h"
+#include "base/attention.h"
 #include "base/http/url.h"
 
 #define DAYS_KEY "activity/keep-days"
 #define RECEIVERS_KEY "activity/receivers"
 #define URL_CONTEXT "activity-webhook"
 
-enum { EXPIRY_MS = 3600 * 1000, CA_BYTES_MAX = 256 * 1024, URL_BYTES_MAX = 4096 };
+enum { EXPIRY_S = 3600, FULL_EXPIRY_MS = 10000, CA_BYTES_MAX = 256 * 1024, URL_BYTES_MAX = 4096 };
 
 int activity_keep_days(struct cloud *cloud, int64_t *ret_days)
 {
@@ -54,6 +55,7 @@ const Rs__ProtectionPlan *activity_plan(struct cloud *cloud)
 struct expiry {
     const char *directory;
     int64_t before_s;
+    bool has_room;
     int rc;
 };
 
@@ -62,12 +64,18 @@ static void expire(void *arg)
     struct expiry *e = arg;
 
     e->rc = activity_expire(e->directory, e->before_s);
+    e->has_room = activity_has_room(e->directory);
+}
+
+void activity_note_full(struct activity *a, bool full)
+{
+    a->full = full;
+    attention_note(ATTENTION_ACTIVITY_FULL, "activity log", full ? -E_LIMIT : 0, "");
 }
 
 /* Nothing goes while the setting cannot be read, or by a time of which the cluster is not certain. */
-WAITS static int expiry_job(void *arg)
+WAITS static int expire_now(struct cloud *cloud)
 {
-    struct cloud *cloud = arg;
     int64_t days;
     int rc = cloud->ready ? activity_keep_days(cloud, &days) : -E_UNAVAILABLE;
 
@@ -76,12 +84,28 @@ WAITS static int expiry_job(void *arg)
     struct expiry e = {.directory = cloud->services->activity->directory,
                        .before_s = env_wall_certain(cloud->env) / NS_PER_S - days * ACTIVITY_DAY_S};
     rc = env_work(cloud->env, WORK_IO, expire, &e);
+    if (rc == 0 && e.has_room)
+        activity_note_full(cloud->services->activity, false);
     return rc ? rc : e.rc;
+}
+
+/* A full log is looked at often, so that health's advice works at once, wherever it is followed. */
+WAITS static int expiry_job(void *arg)
+{
+    struct cloud *cloud = arg;
+    struct activity *a = cloud->services->activity;
+
+    if (!a->full && env_now(cloud->env) < a->expire_at)
+        return 0;
+    int rc = expire_now(cloud);
+    if (rc == 0)
+        a->expire_at = env_now(cloud->env) + EXPIRY_S * NS_PER_S;
+    return rc;
 }
 
 int activity_expiry_start(struct activity *a)
 {
-    return cloud_every(a->cloud, "activity.expire", expiry_job, EXPIRY_MS, 0);
+    return cloud_every(a->cloud, "activity.expire", expiry_job, FULL_EXPIRY_MS, 0);
 }
 
 /* --- Admin calls. --- */
@@ -194,6 +218,6 @@ int activity_call_set(struct cloud *cloud, const json_t *request, json_t **ret_a
     if (rc == 0 && json_object_get(request, "keep_days"))
         rc = control_put(cloud->control, SLICE(DAYS_KEY), slice_str(days), NULL);
     if (rc == 0 && json_object_get(request, "keep_days"))
-        expiry_job(cloud); /* The other nodes follow within EXPIRY_MS, as this one does after a failure. */
+        expire_now(cloud); /* The other nodes follow within EXPIRY_S, as this one does after a failure. */
     return rc ? rc : activity_call_settings(cloud, request, ret_answer, err);
 }

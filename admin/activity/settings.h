@@ -15,4 +15,8 @@ WAITS int activity_receivers(struct cloud *cloud, json_t **ret_record, uint64_t 
  * Borrowed until the next wait. */
 const Rs__ProtectionPlan *activity_plan(struct cloud *cloud);
 
+struct activity;
+
+void activity_note_full(struct activity *a, bool full); /* Tells health, and hastens the expiry. */
+
 #endif

@@ -195,6 +195,17 @@ static bool may_grow(const struct segments *s)
            space.f_bavail >= space.f_blocks / 100 * FREE_PERCENT_MIN;
 }
 
+bool activity_has_room(const char *directory)
+{
+    struct segments s;
+
+    if (segments_open(&s, directory, ACTIVITY_CHANGES, 0) != 0)
+        return false;
+    bool has_room = may_grow(&s);
+    closedir(s.directory);
+    return has_room;
+}
+
 int activity_append(const char *directory, enum activity_stream stream, struct slice lines)
 {
     struct segments s;

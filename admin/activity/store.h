@@ -34,6 +34,8 @@ int activity_append(const char *directory, enum activity_stream stream, struct s
 /* The same for the copy of that node's changes, which has its own space. */
 int activity_append_copy(const char *directory, uint32_t node, struct slice lines);
 
+bool activity_has_room(const char *directory); /* For another segment of changes. */
+
 /* Removes the segments of all streams and copies that were last written before this Unix time. */
 int activity_expire(const char *directory, int64_t before_s);
 
