@@ -123,6 +123,24 @@ int alert_member_seal(struct cloud *cloud, json_t *object, const char *name, con
     return json_object_set_new(object, sealed_name, json_string(text)) ? -ENOMEM : 0;
 }
 
+/* Sealing gives other bytes each time, which the activity log would take for a new secret. So a secret that equals the
+ * one in 'stored' keeps its bytes. */
+WAITS static int seal_if_new(struct cloud *cloud, json_t *object, const json_t *stored, const char *name,
+                             const char *sealed_name, struct slice context, struct arena *arena,
+                             struct error *err)
+{
+    json_t *sealed = json_object_get(stored, sealed_name), *opened = json_pack("{s:O*}", sealed_name, sealed);
+    bool same =
+        alert_member_open(cloud, opened, name, sealed_name, context, arena, &(struct error){0}) == 0 &&
+        json_equal(json_object_get(opened, name), json_object_get(object, name));
+
+    json_decref(opened);
+    if (!same)
+        return alert_member_seal(cloud, object, name, sealed_name, context, arena, err);
+    json_object_del(object, name);
+    return json_object_set(object, sealed_name, sealed) ? -ENOMEM : 0;
+}
+
 int alert_settings_admit(struct cloud *cloud, const struct alert_settings *settings, struct error *err)
 {
     struct destination first;
@@ -133,18 +151,24 @@ int alert_settings_admit(struct cloud *cloud, const struct alert_settings *setti
 int alert_settings_write(struct cloud *cloud, const struct alert_settings *settings, uint64_t revision,
                          struct error *err)
 {
-    json_t *record = alert_settings_encode(settings);
+    json_t *record = alert_settings_encode(settings), *stored = NULL;
     const json_t *listed = json_object_get(record, "destinations");
     struct arena arena;
 
     if (!record)
         return -ENOMEM;
     arena_init(&arena, SECRETS_BYTES_MAX);
-    int rc = alert_member_seal(cloud, record, "password", "sealed_password", password_context(record, &arena),
-                               &arena, err);
-    for (size_t i = 0; rc == 0 && i < json_array_size(listed); i++)
-        rc = alert_member_seal(cloud, json_array_get(listed, i), "webhook", "sealed_webhook",
-                               SLICE(URL_CONTEXT), &arena, err);
+    int rc = alert_record_read(cloud, ALERT_SETTINGS_KEY, &stored, &(uint64_t){0}, err);
+    if (rc == 0)
+        rc = seal_if_new(cloud, record, stored, "password", "sealed_password",
+                         password_context(record, &arena), &arena, err);
+    for (size_t i = 0; rc == 0 && i < json_array_size(listed); i++) {
+        arena_reset(&arena);
+        rc = seal_if_new(cloud, json_array_get(listed, i),
+                         json_array_get(json_object_get(stored, "destinations"), i), "webhook",
+                         "sealed_webhook", SLICE(URL_CONTEXT), &arena, err);
+    }
+    json_decref(stored);
     if (rc == 0) {
         assert(!json_object_get(record, "password"));
         rc = alert_record_write(cloud, ALERT_SETTINGS_KEY, record, revision);
