@@ -93,9 +93,11 @@ static bool holds_secret(struct slice text)
 
 void fields_add_text(json_t *fields, const char *path, struct slice text)
 {
-    if (text.size && memchr(text.data, 0, text.size))
+    if (!text.data || !text.size)
+        return;
+    if (memchr(text.data, 0, text.size))
         add_secret(fields, path, text);
-    else if (text.size)
+    else
         json_object_set_new_nocheck(fields, path, json_stringn_nocheck((const char *)text.data, text.size));
 }
 
