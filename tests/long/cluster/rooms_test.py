@@ -1,6 +1,6 @@
 #!/usr/bin/env tests/python
 """Goal: a running cloud becomes one of two rooms, health tells the truth about them, and either room can go on.
-Method: one machine is each room, and the second has small drives. tests/long/cluster/two_rooms_test.py has guests."""
+Method: one machine is each room, and the second has small drives. two_rooms_test.py has guests."""
 import json
 import os
 
