@@ -51,9 +51,9 @@ static void unpacking__skips_only_complete_slices(struct disk_cluster *f)
     assert_int_equal(disk_resize(f->service, &m.id, gib, f->soon, NULL), 0);
     m.disk = disk_close(m.disk);
     /* The successor begins, and then the first proxy declares its slice complete. */
-    assert_int_equal(prepare_target(&g, &m.id, &slices, 0, &from, NULL), 0);
+    assert_int_equal(prepare_target(&g, &m.id, &slices, 0, false, &from, NULL), 0);
     assert_int_equal(grow_target(&g, &m.id, gib, 2 * gib, NULL), 0);
-    assert_int_equal(prepare_target(&g, &m.id, &slices, 0, &from, NULL), 0);
+    assert_int_equal(prepare_target(&g, &m.id, &slices, 0, false, &from, NULL), 0);
     assert_int_equal(from, gib);
     assert_int_equal(disk_open(f->service, &m.id, NULL, 0, f->soon, &m.disk, NULL), 0);
     model_check(&m, 0, MIB);
