@@ -41,6 +41,9 @@ static const struct stored {
                    {"alerts/settings", "setting", NULL},
                    {"alerts/projects/*", "setting", NULL},
                    {"activity/*", "setting", NULL},
+                   {"acme/state", "setting", NULL},
+                   {"usage-prices", "setting", NULL},
+                   {"secrets-replacement", "setting", NULL},
                    {0}};
 
 static const struct stored *find_stored(struct slice key)
@@ -214,6 +217,12 @@ static void read_stored(json_t *fields, const struct stored *row, const struct s
     arena_done(&arena);
 }
 
+/* These settings are on while an empty record exists. */
+static bool is_switch(const struct record_change *c)
+{
+    return slice_is(c->kind, "encrypt") || (slice_is(c->kind, "gate") && slice_is(c->id, "auto-restart"));
+}
+
 static bool is_shown(const struct activity_scope *scope, const struct record_change *c)
 {
     const ProtobufCMessage *message = c->after ? c->after : c->before;
@@ -221,7 +230,7 @@ static bool is_shown(const struct activity_scope *scope, const struct record_cha
     if (c->reader_of)
         return !slice_equal(scope->rq->user, slice_str(c->reader_of));
     if (c->kind.size)
-        return !slice_is_one_of(slice_str(message->descriptor->short_name), unshown_types);
+        return is_switch(c) || !slice_is_one_of(slice_str(message->descriptor->short_name), unshown_types);
     return !control_key_is(c->id, KEY_VOLATILE) && !slice_starts(c->id, SLICE(LARGE_VALUE_PIECES)) &&
            !memmem(c->id.data, c->id.size, BARRIER_KEY, strlen(BARRIER_KEY)) &&
            !memmem(c->id.data, c->id.size, LARGE_TXN_KEYS, strlen(LARGE_TXN_KEYS));
@@ -250,6 +259,16 @@ static void propose(struct change_watcher *watcher, const struct record_change *
         read_stored(before, row, c.bytes_before, exists);
         read_stored(after, row, c.bytes_after, existed);
         c.kind = slice_str(row->kind);
+    }
+    /* Of "kms/PROJECT/key/ID" only the ID stays, or the key would get its project's name. */
+    for (int i = 0; i < 3 && slice_starts(c.kind, SLICE("kms-")); i++)
+        slice_cut(&c.id, '/');
+    if (is_switch(&c)) {
+        json_object_clear(before);
+        json_object_clear(after);
+        fields_add_text(before, "on", slice_str(existed ? "true" : "false"));
+        fields_add_text(after, "on", slice_str(exists ? "true" : "false"));
+        existed = exists = true;
     }
     if (c.reader_of) {
         add_change(scope, "read", &c, before, after);

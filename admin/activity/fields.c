@@ -1,6 +1,7 @@
 /* admin/activity/fields.c - see fields.h. Texts and bytes are secret unless shown.c lists them. */
 #include "admin/activity/fields.h"
 
+#include <float.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -343,7 +344,7 @@ void fields_of_message(json_t *fields, const ProtobufCMessage *message, bool zer
     add_message((struct walk){fields, zeros, 0}, "", message);
 }
 
-/* 'shown' is of the innermost member. The parser bounds the nesting. */
+/* All within a member that is shown is shown too, since users name the meters of prices. The parser bounds the nesting. */
 static void add_json(json_t *fields, const char *path, json_t *json, bool shown) // NOLINT(misc-no-recursion)
 {
     char own[PATH_BYTES], position[24];
@@ -351,15 +352,16 @@ static void add_json(json_t *fields, const char *path, json_t *json, bool shown)
     json_t *member;
 
     json_object_foreach(json, name, member)
-        add_json(fields, join_path(own, path, slice_str(name)), member, shown_member(name));
+        add_json(fields, join_path(own, path, slice_str(name)), member, shown || shown_member(name));
     for (size_t i = 0; i < json_array_size(json); i++) {
         snprintf(position, sizeof position, "%zu", i + 1);
         add_json(fields, join_path(own, path, slice_str(position)), json_array_get(json, i), shown);
     }
     if (!json || json_is_object(json) || json_is_array(json))
         return;
-    char *text = json_is_string(json) ? strdup(json_string_value(json)) : json_dumps(json, JSON_ENCODE_ANY);
-    (shown ? fields_add_text : add_secret)(fields, path, slice_str(text));
+    char *text = json_is_string(json) ? strdup(json_string_value(json))
+                                      : json_dumps(json, JSON_ENCODE_ANY | JSON_REAL_PRECISION(DBL_DIG));
+    (shown && !holds_secret(slice_str(text)) ? fields_add_text : add_secret)(fields, path, slice_str(text));
     free(text);
 }
 

@@ -230,6 +230,9 @@ void activity_note_call(struct activity_scope *scope, const json_t *request, con
 
     if (!a || (slice_is_one_of(slice_str(rq->action), unkept) && !activity_scope_kind(scope)))
         return;
+    /* The command repeats this call while it waits for the nodes. */
+    if (rc == 0 && strcmp(rq->action, "/cluster/secrets") == 0 && !activity_scope_kind(scope))
+        return;
     /* A call has the same name by the socket and by HTTP where the paths differ only by this prefix. */
     const char *path = rq->action + (slice_starts(slice_str(rq->action), SLICE("/cluster/")) ? 9 : 1);
     snprintf(action, sizeof action, "%s:%s", project[0] ? "project" : "cluster", path);

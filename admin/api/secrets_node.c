@@ -6,6 +6,7 @@
 #include "admin/services.h"
 #include "admin/shared_secret.h"
 #include "base/attention.h"
+#include "base/change.h"
 #include "base/json.h"
 #include "cluster/members/authority.h"
 #include "compute/network/claim_secret.h"
@@ -137,12 +138,15 @@ int secrets_step(struct cloud *cloud, const json_t *request, json_t **ret_answer
         return *ret_answer ? 0 : error_set(err, -ENOMEM, "no memory");
     }
     services->replacing_secrets = true;
+    /* The activity log gets the stages. It would also get every credential that is sealed anew. */
+    struct change_watcher *watcher = change_watch(NULL);
     int rc = secrets_load(cloud, &r, &why);
     if (rc == 0)
         note_delay(cloud, &r);
     if (rc == 0 && r.stage != SECRETS_DONE)
         rc = json_is_true(json_object_get(request, "lead")) ? change_store(cloud, &r, &why)
                                                             : change_node(cloud, &r, request, &why);
+    change_watch(watcher);
     services->replacing_secrets = false;
     json_decref(r.record);
     *ret_answer = rc ? json_pack("{s:s, s:b, s:b}", "why", why.text[0] ? why.text : error_text(rc),

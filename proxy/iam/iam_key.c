@@ -1,4 +1,5 @@
 /* proxy/iam/iam_key.c - access keys. The root's are those of the Keystone user that asks. */
+#include "base/http/subject.h"
 #include "identity/key_name.h"
 #include "identity/key_use.h"
 #include "identity/maker.h"
@@ -94,6 +95,9 @@ int iam_create_key(struct aws_call *c)
                          IAM_KEYS_MAX);
     if (rc)
         return iam_fail(c, rc, IAM_USER, owner.name ? owner.name : "");
+    /* The record has only a hash of the key's ID, so the activity log could not say who made the key. */
+    const char *logged = owner.name ? arena_printf(c->arena, "%s: %s", owner.name, key.access) : key.access;
+    http_subject_set(c->rq, (struct http_subject){.name = logged});
     aws_result_begin(c, &xml);
     xml_open(&xml, "AccessKey");
     write_key(&xml, &owner, &key);

@@ -144,11 +144,16 @@ static struct slice seal_context(const Rs__Target *target, struct arena *arena)
     return slice_str(arena_printf(arena, "target %s %s", target->name, target->endpoint));
 }
 
-static int seal_secret(struct targets *targets, Rs__Target *target, struct slice secret, struct arena *arena)
+/* Sealing gives other bytes each time, which the activity log would take for a new key. So the same key keeps its bytes. */
+WAITS static int seal_secret(struct targets *targets, Rs__Target *target, struct slice secret,
+                             struct arena *arena)
 {
-    struct slice sealed = SLICE_NONE;
-    int rc =
-        secret_seal(targets->mirror.env, targets->keys, seal_context(target, arena), secret, arena, &sealed);
+    const Rs__Target *stored = target_find(targets, target->name);
+    struct slice sealed = stored ? arena_dup(arena, pb_slice(stored->sealed_secret)) : SLICE_NONE;
+    struct slice context = seal_context(target, arena);
+    const char *old;
+    bool same = secret_open(targets->keys, context, sealed, arena, &old) == 0 && slice_is(secret, old);
+    int rc = same ? 0 : secret_seal(targets->mirror.env, targets->keys, context, secret, arena, &sealed);
 
     target->sealed_secret = pb_data(sealed);
     return rc;
