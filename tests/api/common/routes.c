@@ -1,9 +1,13 @@
-/* Prints the route tables of all OpenStack services as JSON, for route_matrix_test.py. */
+/* Prints the route tables of all OpenStack services as JSON, for route_matrix_test.py. With an argument, it prints the
+ * operations of S3, IAM, STS, KMS and the cluster API instead. */
 #include <stdio.h>
 
+#include "admin/api/calls.h"
 #include "admin/backup/recover/backups_api.h"
 #include "admin/cloud_actions.h"
+#include "proxy/iam/iam.h"
 #include "proxy/rest/rest.h"
+#include "proxy/s3/call.h"
 
 static json_t *fields_json(const struct rest_object *object)
 {
@@ -32,9 +36,8 @@ static json_t *route_json(const struct rest_api *api, const struct rest_route *r
                      "major", api->major, "version", r->until ? r->until : api->newest);
 }
 
-int main(void)
+static void add_routes(json_t *routes)
 {
-    json_t *routes = json_array();
     const struct http_route *k;
     const struct rest_route *r;
 
@@ -46,6 +49,39 @@ int main(void)
             json_array_append_new(routes, route_json(cloud_api_at(a), r));
     for (uint32_t i = 0; (r = rest_route_at(&backups_api, i)) != NULL; i++)
         json_array_append_new(routes, route_json(&backups_api, r));
+}
+
+static void add_calls(json_t *list, const char *service, const struct admin_call *calls)
+{
+    for (const struct admin_call *c = calls; c->method; c++)
+        json_array_append_new(list,
+                              json_pack("{s:s, s:s, s:s?, s:s?}", "service", service, "method", c->method,
+                                        "socket", c->path[ADMIN_SOCKET], "api", c->path[ADMIN_API]));
+}
+
+/* Leaves out those that answer 501. */
+static void add_operations(json_t *list)
+{
+    const struct aws_service *const services[] = {&aws_iam, &aws_sts, &kms_service, NULL};
+
+    for (const struct s3_operation *op = s3_operations; op < s3_operations + s3_operation_count; op++)
+        if (op->fn || op->in_bucket)
+            json_array_append_new(list, json_pack("{s:s, s:s}", "service", "s3", "action", op->name));
+    for (const struct aws_service *const *s = services; *s; s++)
+        for (size_t i = 0; i < (*s)->operation_count; i++)
+            if ((*s)->operations[i].fn)
+                json_array_append_new(
+                    list, json_pack("{s:s, s:s}", "service", (*s)->name, "action", (*s)->operations[i].name));
+    add_calls(list, "cluster", admin_calls);
+    add_calls(list, "project", project_calls);
+}
+
+int main(int argc, char **argv)
+{
+    json_t *routes = json_array();
+
+    (void)argv;
+    (argc > 1 ? add_operations : add_routes)(routes);
     int rc = json_dumpf(routes, stdout, 0);
     json_decref(routes);
     return rc != 0;

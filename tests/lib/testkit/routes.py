@@ -18,9 +18,14 @@ ABSENT = {'messages', 'authorize', 'access_tokens', 'identity_providers', 'proto
 PLAIN = {'text': 'x', 'uuid': str(uuid.UUID(int=1, version=4)), 'bool': False, 'object': {}, 'array': [], 'any': 'x'}
 
 
-def all_routes():
+def all_routes(*arguments):
     program = os.path.join(TOP, os.environ.get('B', 'build'), 'tests/api/common/routes')
-    return json.loads(subprocess.check_output([program]))
+    return json.loads(subprocess.check_output([program, *arguments]))
+
+
+def operations_of(service):
+    """Of s3, iam, sts or kms, or the admin calls of 'cluster' or 'project'."""
+    return [row for row in all_routes('operations') if row['service'] == service]
 
 
 def body_of(route):
