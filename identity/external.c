@@ -241,5 +241,9 @@ void logins_stop(struct identity *identity)
     identity->sync_ends = true;
     if (identity->syncer)
         task_cancel(identity->syncer);
+    /* All tasks but the mirror's wake by the clock, and would find the control store closed. */
+    for (size_t i = 1; i < sizeof identity->tasks / sizeof *identity->tasks; i++)
+        if (identity->tasks[i])
+            task_cancel(identity->tasks[i]);
     wait_group_wait_shielded(&identity->syncing);
 }

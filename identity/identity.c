@@ -58,7 +58,8 @@ WAITS static void maintain_run(void *arg)
     int                rc = 0;
 
     identity->tasks[1] = task_self();
-    while (!identity->closing) {
+    wait_group_add(&identity->syncing, 1);
+    while (!identity->closing && !identity->sync_ends) {
         rc = setup_rotate_keys(identity);
         if (rc && rc != -ECANCELED)
             log_warn("identity.keys", "rotated=no error=%s", error_name(rc));
@@ -73,6 +74,7 @@ WAITS static void maintain_run(void *arg)
             break;
     }
     identity->tasks[1] = NULL;
+    wait_group_done(&identity->syncing);
     unref(identity);
 }
 
@@ -81,9 +83,11 @@ WAITS static void key_uses_run(void *arg)
     struct identity *identity = arg;
 
     identity->tasks[2] = task_self();
-    while (!identity->closing && task_sleep(KEY_USES_WRITE_S * NS_PER_S) == 0)
+    wait_group_add(&identity->syncing, 1);
+    while (!identity->closing && !identity->sync_ends && task_sleep(KEY_USES_WRITE_S * NS_PER_S) == 0)
         key_uses_write(identity);
     identity->tasks[2] = NULL;
+    wait_group_done(&identity->syncing);
     unref(identity);
 }
 

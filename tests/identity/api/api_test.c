@@ -5,6 +5,8 @@
 
 #include "base/counter.h"
 #include "base/log.h"
+#include "identity/logins.h"
+#include "identity/private.h"
 #include "identity/revoke.h"
 #include "tests/lib/keystone.h"
 #include "tests/lib/test.h"
@@ -595,6 +597,14 @@ static void model__other_processes_follow(struct ks *f)
     identity_free(second);
 }
 
+/* The node closes the control store before it frees the identity service. */
+static void stop__ends_the_tasks_that_wake_by_the_clock(struct ks *f)
+{
+    assert_true(f->identity->tasks[1] && f->identity->tasks[2]);
+    logins_stop(f->identity);
+    assert_true(!f->identity->tasks[1] && !f->identity->tasks[2]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -621,6 +631,7 @@ int main(void)
         KS_TEST(keys__rotate_without_ending_tokens),
         KS_TEST(revocations__are_forgotten_when_over),
         KS_TEST(model__other_processes_follow),
+        KS_TEST(stop__ends_the_tasks_that_wake_by_the_clock),
     };
     log_set_level(LOG_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);
