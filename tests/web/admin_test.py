@@ -462,6 +462,7 @@ def exposure(site):
     make(site, 'user', name)
     browser.press('@exposure.again')
     browser.sees(name)
+    browser.audit('exposure')
 
 
 def step_now():
