@@ -482,15 +482,13 @@ WAITS static void fill_and_discard(struct run *run, struct life *life, struct an
     expect(w, "deleting", disk_delete(life->disks, &id, disks_deadline(life), NULL), 0);
 }
 
-/* After a part of the year, the room is smaller than the segments that a journal keeps. Those alone would fill a
- * drive, and the discard would have no data to free. */
+/* The room is about as large as one segment of a drive's journal, and a journal keeps its spare segments. Those alone
+ * would fill a drive, and the discard would have no data to free. */
 static void leave_room_for_journals(struct run *run)
 {
     enum { JOURNAL_BYTES = 1024 * 1024 };
     struct year *y = run->workload;
 
-    if (y->day >= run->scenario->steps)
-        return;
     y->data_capacity += JOURNAL_BYTES;
     fit_drives(run);
 }
