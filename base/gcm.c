@@ -3,12 +3,23 @@
 
 #include <limits.h>
 #include <openssl/evp.h>
+#include <pthread.h>
+
+/* With EVP_aes_256_gcm(), OpenSSL looks the cipher up by name for each key, under a lock. */
+static EVP_CIPHER *fetched;
+
+static void fetch_cipher(void)
+{
+    fetched = EVP_CIPHER_fetch(NULL, "AES-256-GCM", NULL);
+}
 
 struct gcm *gcm_new(const uint8_t key[GCM_KEY_BYTES])
 {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
     EVP_CIPHER_CTX *ctx = EVP_CIPHER_CTX_new();
 
-    if (ctx && EVP_EncryptInit_ex(ctx, EVP_aes_256_gcm(), NULL, key, NULL) == 1)
+    pthread_once(&once, fetch_cipher);
+    if (ctx && EVP_EncryptInit_ex(ctx, fetched ?: EVP_aes_256_gcm(), NULL, key, NULL) == 1)
         return (struct gcm *)ctx;
     EVP_CIPHER_CTX_free(ctx);
     return NULL;

@@ -44,6 +44,8 @@ void hmac_sha256(struct slice key, struct slice text, uint8_t ret_digest[SHA256_
     SHA256_Update(&ctx, pad, BLOCK);
     SHA256_Update(&ctx, inner, sizeof inner);
     SHA256_Final(ret_digest, &ctx);
+    explicit_bzero(pad, sizeof pad);
+    explicit_bzero(&ctx, sizeof ctx);
 }
 
 void hmac_sha1(struct slice key, struct slice text, uint8_t ret_digest[SHA1_BYTES])

@@ -1,12 +1,12 @@
 /* proxy/object/crypt.c - see crypt.h. */
 #include "proxy/object/crypt.h"
 
+#include <assert.h>
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
-#include <openssl/hmac.h>
 
 #include "base/bytes.h"
 #include "base/gcm.h"
+#include "identity/aws_signature.h"
 
 enum { NONCE_LAST = 1 };   /* In the nonce's first byte, of an object's last frame. */
 
@@ -76,11 +76,8 @@ int crypt_open(const struct crypt_key *key, uint64_t first, bool ends, struct sl
 
 int crypt_derive(const struct crypt_key *from, struct slice salt, struct crypt_key *ret_key)
 {
-    unsigned size = 0;
-
-    if (!HMAC(EVP_sha256(), from->bytes, CRYPT_KEY_BYTES, salt.data, salt.size, ret_key->bytes, &size) ||
-        size != CRYPT_KEY_BYTES)
-        return -ENOMEM;
+    static_assert((int)CRYPT_KEY_BYTES == (int)SHA256_BYTES, "a digest is a key");
+    hmac_sha256(slice_of(from->bytes, CRYPT_KEY_BYTES), salt, ret_key->bytes);
     return 0;
 }
 

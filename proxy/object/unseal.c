@@ -3,6 +3,12 @@
 
 #include <stdlib.h>
 
+enum {
+    RUN_FRAMES = 16,                                     /* At a time: their plain bytes fill a buffer of 1 MiB. */
+    JOINED_MAX = SEAL_FRAMES * CRYPT_SEALED_BYTES,
+    IN_PLACE_MIN = RUN_FRAMES / 2 * CRYPT_SEALED_BYTES   /* Shorter pieces are joined, to save hand-overs and writes. */
+};
+
 struct unseal {
     struct object_service *service;
     const struct object   *object;
@@ -162,37 +168,43 @@ struct unseal *unseal_free(struct unseal *u)
 
 /* --- Bytes. --- */
 
-/* The next 'size' stored bytes: as they lie in what came, or put together. */
-WAITS static int gather(struct unseal *u, size_t size, unseal_source source, void *ctx, struct slice *ret,
-                        struct error *err)
+/* Stored frames: first those that were copied together, then those that still lie in the source's piece. */
+struct run {
+    struct slice joined, in_place;
+};
+
+static size_t least(size_t a, size_t b)
 {
-    size_t filled = 0;
+    return a < b ? a : b;
+}
 
-    if (u->raw.size >= size) {
-        *ret = slice_of(u->raw.data, size);
-        u->raw = slice_from(u->raw, size);
-        return 0;
-    }
-    if (!u->in)
-        u->in = buf_new(SEAL_FRAMES * CRYPT_SEALED_BYTES);
-    if (!u->in)
-        return error_set(err, -ENOMEM, "out of memory");
-    while (filled < size) {
-        size_t n = u->raw.size < size - filled ? u->raw.size : size - filled;
+/* The next 'size' stored bytes, or fewer that end with a frame. Of a long piece, only the frames at its borders are copied. */
+WAITS static int gather(struct unseal *u, size_t size, unseal_source source, void *ctx, struct run *ret, struct error *err)
+{
+    size_t filled = 0, joined_max = least(size, JOINED_MAX);
 
-        if (n == 0) {
-            int rc = source(ctx, &u->raw, err);
-            if (rc)
-                return rc;
-            if (u->raw.size == 0)
-                return error_set(err, -E_CORRUPT, "the object's stored bytes end before it does");
-            continue;
+    *ret = (struct run) { 0 };
+    while (filled < joined_max) {
+        int rc = u->raw.size ? 0 : source(ctx, &u->raw, err);
+
+        if (rc)
+            return rc;
+        if (u->raw.size == 0)
+            return error_set(err, -E_CORRUPT, "the object's stored bytes end before it does");
+        bool has_all = u->raw.size >= size - filled, is_long = has_all || u->raw.size >= IN_PLACE_MIN;
+        if (is_long && filled % CRYPT_SEALED_BYTES == 0) {
+            ret->in_place = slice_of(u->raw.data, has_all ? size - filled : u->raw.size - u->raw.size % CRYPT_SEALED_BYTES);
+            u->raw = slice_from(u->raw, ret->in_place.size);
+            return 0;
         }
+        if (!u->in && (u->in = buf_new(JOINED_MAX)) == NULL)
+            return error_set(err, -ENOMEM, "out of memory");
+        size_t n = least(joined_max - filled, is_long ? CRYPT_SEALED_BYTES - filled % CRYPT_SEALED_BYTES : u->raw.size);
         memcpy(u->in->data + filled, u->raw.data, n);
         u->raw = slice_from(u->raw, n);
         filled += n;
+        ret->joined = slice_of(u->in->data, filled);
     }
-    *ret = slice_of(u->in->data, size);
     return 0;
 }
 
@@ -200,19 +212,24 @@ struct open_job {
     const struct crypt_key *key;
     uint64_t                frame;
     bool                    ends;
-    struct slice            stored;
+    struct run              stored;
     uint8_t                *out;
     int                     rc;
 };
 
 static void open_job(void *arg)
 {
-    struct open_job *job = arg;
+    struct open_job  *job = arg;
+    const struct run *run = &job->stored;
+    size_t            before = run->joined.size / CRYPT_SEALED_BYTES;
 
-    job->rc = crypt_open(job->key, job->frame, job->ends, job->stored, job->out);
+    if (run->joined.size)
+        job->rc = crypt_open(job->key, job->frame, job->ends && !run->in_place.size, run->joined, job->out);
+    if (job->rc == 0 && run->in_place.size)
+        job->rc = crypt_open(job->key, job->frame + before, job->ends, run->in_place, job->out + before * CRYPT_FRAME_BYTES);
 }
 
-/* A run of frames of one part. '*ret_plain': their bytes. */
+/* At least one and up to so many frames of one part. '*ret_plain': their bytes. */
 WAITS static int open_frames(struct unseal *u, uint64_t frames, unseal_source source, void *ctx, size_t *ret_plain,
                              struct error *err)
 {
@@ -226,6 +243,12 @@ WAITS static int open_frames(struct unseal *u, uint64_t frames, unseal_source so
     rc = gather(u, (size_t)crypt_stored_size(plain), source, ctx, &job.stored, err);
     if (rc)
         return rc;
+    size_t gathered = job.stored.joined.size + job.stored.in_place.size;
+    if (gathered < crypt_stored_size(plain)) {
+        frames = gathered / CRYPT_SEALED_BYTES;
+        plain = frames * CRYPT_FRAME_BYTES;
+        job.ends = false;
+    }
     buf_unref(u->out);
     u->out = buf_new((size_t)plain);
     if (!u->out)
@@ -264,8 +287,8 @@ int unseal_next(struct unseal *u, unseal_source source, void *ctx, struct slice 
     if (!u->open)
         rc = part_open(u, err);
     frames = (u->skip + u->left + CRYPT_FRAME_BYTES - 1) / CRYPT_FRAME_BYTES;
-    if (frames > SEAL_FRAMES)
-        frames = SEAL_FRAMES;
+    if (frames > RUN_FRAMES)
+        frames = RUN_FRAMES;
     if (rc == 0)
         rc = open_frames(u, frames, source, ctx, &plain, err);
     if (rc)

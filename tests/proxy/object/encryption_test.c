@@ -143,6 +143,62 @@ static void ranges_open_frames(struct object_cluster *f)
     container_unref(c);
 }
 
+struct pieces {
+    struct slice rest;
+    size_t       sizes[2], turn;
+    uint8_t     *lent;   /* Each piece overwrites the one before. */
+};
+
+WAITS static int next_piece(void *ctx, struct slice *ret_bytes, struct error *err)
+{
+    struct pieces *p = ctx;
+    size_t         size = p->sizes[p->turn++ % 2];
+
+    (void)err;
+    *ret_bytes = slice_of(p->lent, size < p->rest.size ? size : p->rest.size);
+    memcpy(p->lent, p->rest.data, ret_bytes->size);
+    p->rest = slice_from(p->rest, ret_bytes->size);
+    return 0;
+}
+
+static void pieces_of_any_size(struct object_cluster *f)
+{
+    const size_t       size = 3 * REPLICA_CHUNK_BYTES + 100, stored = crypt_stored_size(size), sealed = CRYPT_SEALED_BYTES;
+    const size_t       sizes[] = { 1000, sealed, 256 * 1024, 8 * sealed - 1, 8 * sealed, REPLICA_CHUNK_BYTES, stored };
+    uint8_t           *bytes = malloc(stored), *lent = malloc(stored), *plain = malloc(size);
+    struct container  *c = object_cluster_container(f, "pieces", VERSIONING_OFF);
+    const size_t       count = sizeof sizes / sizeof *sizes;
+    struct object_body body;
+    struct object      o;
+    struct slice       got;
+
+    put_sealed(f, c, "o", 7, size, size, &by_service);
+    read_it(f, c, "o", NULL, &o);
+    object_cluster_fill(7, 0, plain, size);
+    assert_int_equal(body_open_stored(f->service, o.value->extents, o.value->n_extents, 0, stored, f->soon, &body, NULL), 0);
+    for (size_t at = 0; at < stored; at += got.size) {
+        assert_int_equal(object_body_next(&body, &got, NULL), 0);
+        memcpy(bytes + at, got.data, got.size);
+    }
+    object_body_close(&body);
+    for (size_t i = 0; i < count * count; i++) {
+        uint64_t       at = i * 4711, first, length;
+        struct unseal *unseal;
+
+        assert_int_equal(unseal_new(f->service, &o, NULL, at, size - at, &unseal, &first, &length, NULL), 0);
+        struct pieces pieces = { slice_of(bytes + first, length), { sizes[i / count], sizes[i % count] }, 0, lent };
+        for (; at < size; at += got.size) {
+            assert_int_equal(unseal_next(unseal, next_piece, &pieces, &got, NULL), 0);
+            assert_true(got.size > 0 && got.size <= size - at && memcmp(got.data, plain + at, got.size) == 0);
+        }
+        unseal_free(unseal);
+    }
+    free(bytes);
+    free(lent);
+    free(plain);
+    container_unref(c);
+}
+
 static void customers(struct object_cluster *f)
 {
     struct container *c = object_cluster_container(f, "keys", VERSIONING_OFF);
@@ -407,6 +463,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         KEYS_CASE(encrypted__objects_of_every_size_come_back, edges_come_back),
         KEYS_CASE(encrypted__ranges_cross_frames, ranges_open_frames),
+        KEYS_CASE(encrypted__frames_open_however_the_stored_bytes_are_cut, pieces_of_any_size),
         TEST_CASE("encrypted__another_customers_key_opens_nothing", .on_objects = customers),
         TEST_CASE("encrypted__without_keys_or_too_late_is_refused", .on_objects = without_keys),
         KEYS_CASE(encrypted__changed_bytes_are_never_shown, tampering),
