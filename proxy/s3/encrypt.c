@@ -3,6 +3,7 @@
  *
  * AWS takes a customer's key only over TLS. That is left to whoever runs the service. */
 #include "base/base64.h"
+#include "base/mutant.h"
 #include "proxy/s3/access.h"
 #include "proxy/s3/object.h"
 
@@ -296,6 +297,13 @@ static int upload_key(struct s3_call *c, const Rs__ObjectMeta *meta, bool option
     return 0;
 }
 
+static int refuse_plain_upload(struct s3_call *c, const struct container *container, const Rs__ObjectMeta *meta)
+{
+    if (meta->encryption || container_encryption(container).kind == ENCRYPTION_NONE || named_mutant("upload-outlives-default"))
+        return 0;
+    return s3_errorf(c, S3_INVALID_REQUEST, "The upload began before the bucket got default encryption. Abort it, and upload again.");
+}
+
 int s3_encryption_part(struct s3_call *c, const struct container *container, const Rs__ObjectMeta *meta,
                        struct object_put *put)
 {
@@ -304,7 +312,7 @@ int s3_encryption_part(struct s3_call *c, const struct container *container, con
     struct kms_caller     caller = caller_of(c, &asker);
     struct customer      *customer;
     struct put_encryption encryption = { .kind = record ? (enum encryption_kind)record->kind : ENCRYPTION_NONE };
-    int                   rc = upload_key(c, meta, false, &customer);
+    int                   rc = upload_key(c, meta, false, &customer) ?: refuse_plain_upload(c, container, meta);
 
     if (rc == 0 && encryption.kind == ENCRYPTION_KMS)
         rc = kms_failed(c, kms_object_key(c->s3->kms, &caller, container, c->key, record, c->arena, &encryption.given_key,
@@ -314,12 +322,12 @@ int s3_encryption_part(struct s3_call *c, const struct container *container, con
     return rc || !encryption.given_key ? rc : object_put_encrypt(put, &encryption, &c->err);
 }
 
-int s3_encryption_complete(struct s3_call *c, const Rs__ObjectMeta *meta)
+int s3_encryption_complete(struct s3_call *c, const struct container *container, const Rs__ObjectMeta *meta)
 {
     struct customer *customer;
 
     /* The bytes are there; the key is only needed, as with AWS, when checksums of the parts are compared. */
-    return upload_key(c, meta, meta->checksum_kind == CHECKSUM_NONE, &customer);
+    return upload_key(c, meta, meta->checksum_kind == CHECKSUM_NONE, &customer) ?: refuse_plain_upload(c, container, meta);
 }
 
 int s3_encryption_list(struct s3_call *c, const Rs__ObjectMeta *meta)

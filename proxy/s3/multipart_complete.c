@@ -1,5 +1,4 @@
 /* proxy/s3/multipart_complete.c - CompleteMultipartUpload: the list of parts becomes an object. */
-#include "base/mutant.h"
 #include "base/http/forwarded.h"
 #include "base/hex.h"
 #include "proxy/object/event.h"
@@ -235,10 +234,7 @@ WAITS static int complete_in(struct s3_call *c, struct container *container, voi
     if (rc == 0)
         rc = check_kinds(c, m, upload.upload->meta);
     if (rc == 0)
-        rc = s3_encryption_complete(c, upload.upload->meta);
-    if (rc == 0 && !upload.upload->meta->encryption && container_encryption(container).kind != ENCRYPTION_NONE &&
-        !named_mutant("upload-outlives-default"))
-        rc = s3_errorf(c, S3_INVALID_REQUEST, "The upload began before the bucket got default encryption. Abort it, and upload again.");
+        rc = s3_encryption_complete(c, container, upload.upload->meta);
     if (rc == 0)
         rc = s3_archive_current(c, container, c->key, &m->condition, false);
     if (rc == -E_CONDITION)

@@ -55,7 +55,7 @@ WAITS int s3_encryption_upload(struct s3_call *c, const struct container *contai
 /* With an upload's metadata: SSE-C needs the same key for each part, and mostly for the completion. */
 WAITS int s3_encryption_part(struct s3_call *c, const struct container *container, const Rs__ObjectMeta *meta,
                              struct object_put *put);
-int  s3_encryption_complete(struct s3_call *c, const Rs__ObjectMeta *meta);
+int  s3_encryption_complete(struct s3_call *c, const struct container *container, const Rs__ObjectMeta *meta);
 int  s3_encryption_list(struct s3_call *c, const Rs__ObjectMeta *meta);   /* ListParts: no key, or that one. */
 
 /* x-amz-expiration by the bucket's lifecycle rules. */
