@@ -44,13 +44,37 @@ static json_t *job_json(const Rs__RecoveryRestore *restore)
     return json;
 }
 
-static json_t *restore_json(struct rest_call *call, const ProtobufCMessage *message)
+/* With the IDs of all that the restore is to make. */
+static json_t *plan_json(struct rest_call *call, const Rs__RecoveryRestore *restore)
 {
-    const Rs__RecoveryRestore *restore = (const Rs__RecoveryRestore *)message;
-    json_t *json = rest_show(call, fields, REST_COUNT(fields), message, false);
+    json_t *json = rest_show(call, fields, REST_COUNT(fields), &restore->base, false);
 
     if (restore->job)
         json_object_update_new(json, job_json(restore));
+    return json;
+}
+
+static bool service_has(const struct rest *service, const char *prefix, const char *id)
+{
+    return mirror_get(&service->mirror, mirror_kind_of(&service->mirror, prefix), id) != NULL;
+}
+
+/* The record has each ID before the thing is made. A client would take a 404 for a deletion. */
+static json_t *restore_json(struct rest_call *call, const ProtobufCMessage *message)
+{
+    const Rs__RecoveryRestore *restore = (const Rs__RecoveryRestore *)message;
+    const struct nova *nova = recovery_of(call)->nova;
+    json_t *json = plan_json(call, restore);
+
+    if (restore->in_place || text_is(restore->status, "completed"))
+        return json;
+    if (!service_has(&nova->rest, "server/", restore->server_id))
+        json_object_set_new(json, "server_id", json_null());
+    if (restore->job && !service_has(glance_rest(nova->options.glance), "image/", restore->job->image_id))
+        json_object_set_new(json, "image_id", json_null());
+    for (size_t i = restore->n_volume_ids; i-- > 0;)
+        if (!service_has(cinder_rest(nova->options.cinder), "volume/", restore->volume_ids[i]))
+            json_array_remove(json_object_get(json, "volume_ids"), i);
     return json;
 }
 
@@ -277,7 +301,7 @@ int restore_store(struct rest_call *call, const Rs__RecoveryRestore *restore)
         return call->status;
     txn_require(call->txn, CONTROL_IF_MISSING, 0, "restore/%s", restore->id);
     txn_put(call->txn, &restore->base, "restore/%s", restore->id);
-    return rest_answer_one(call, "restore", restore_json(call, &restore->base));
+    return rest_answer_one(call, "restore", plan_json(call, restore));
 }
 
 WAITS static int create_restore(struct rest_call *call)

@@ -52,6 +52,7 @@ int64_t server_disk(const Rs__NovaServer *server, const Rs__NovaFlavorCopy *flav
 enum server_view { SERVER_BRIEF, SERVER_CHANGED, SERVER_FULL, SERVER_LISTED };   /* In lists; after a change; alone; in detailed lists. */
 json_t *server_json(struct rest_call *call, const Rs__NovaServer *server, enum server_view view);
 json_t *server_addresses_json(struct rest_call *call, const Rs__NovaServer *server, const char *network, bool full);   /* NULL: all. */
+bool    server_shows_volume(const struct rest_call *call, const Rs__NovaDisk *disk);   /* False also for one that the build has yet to make. */
 
 /* --- What a body says of it: each fails with Nova's status and words. --- */
 /* The images that servers are made of, with what clients may see. */

@@ -48,7 +48,7 @@ static int volume_list(struct rest_call *call)
     slice_u64(http_query(call->rq, "limit"), &most);
     array = json_array();
     for (size_t i = 0; i < s->n_disks; i++)
-        if (s->disks[i]->volume_id[0] && (skip == 0 || skip-- == 0) && json_array_size(array) < (most ? most : REST_PAGE_MAX))
+        if (server_shows_volume(call, s->disks[i]) && (skip == 0 || skip-- == 0) && json_array_size(array) < (most ? most : REST_PAGE_MAX))
             json_array_append_new(array, disk_json(call, s, s->disks[i]));
     return rest_answer_one(call, "volumeAttachments", array);
 }

@@ -125,12 +125,21 @@ static json_t *fault_json(const struct rest_call *call, const Rs__NovaFault *f)
     return object;
 }
 
+bool server_shows_volume(const struct rest_call *call, const Rs__NovaDisk *disk)
+{
+    struct cinder_volume volume;
+
+    if (disk->volume_id[0] == '\0')
+        return false;
+    return disk->source[0] == '\0' || cinder_volume_get(nova_of(call)->options.cinder, disk->volume_id, call->arena, &volume) != -ENOENT;
+}
+
 static json_t *volumes_json(const struct rest_call *call, const Rs__NovaServer *s)
 {
     json_t *array = json_array();
 
     for (size_t i = 0; i < s->n_disks; i++) {
-        if (s->disks[i]->volume_id[0] == '\0')
+        if (!server_shows_volume(call, s->disks[i]))
             continue;
         json_t *object = json_pack("{s:s}", "id", s->disks[i]->volume_id);
         if (call->version >= 3)

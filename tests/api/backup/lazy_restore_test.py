@@ -32,6 +32,14 @@ def until_half_done(subject):
     until(lambda: job(subject), lambda: 50 <= job(subject).get('percent', 0) < 100)
 
 
+def follow_ids():
+    """Returns the restore once it has a server."""
+    shown, = lab.api.ok(200, 'GET', '/restores')['restores']
+    for one in shown['volume_ids']:
+        lab.api.ok(200, 'GET', '//v3/volumes/' + one, service='volume')
+    return shown['server_id'] and lab.api.ok(200, 'GET', '/servers/' + shown['server_id']) and shown
+
+
 require(report, 'lazy_restore', missing())
 far.make('vault')
 with ProtectedCloud(compute=True) as cloud:
@@ -43,10 +51,13 @@ with ProtectedCloud(compute=True) as cloud:
         until_half_done(point['id'])
     far.refuse = None
     point = reaches(lab.api, '/recovery-points/' + point['id'], 'available')
+    far.refuse = hold_part
+    restore = lab.api.ok(202, 'POST', '/restores', {'restore': {'recovery_point_id': point['id']}})['restore']
+    server, volume, path = restore['server_id'], restore['volume_ids'][1], '/restores/' + restore['id']
+    with report.test('a restore shows its server and its volumes once they exist'):
+        shown = until('the server is not shown', follow_ids, 60)
+        check((shown['server_id'], shown['volume_ids']) == (server, restore['volume_ids']))
     with report.test('the server runs while a part of its backup is held back', essential=True):
-        far.refuse = hold_part
-        restore = answer(lab.api, 'backup', 'restore', point['id'], '--detach')
-        server, volume, path = restore['server_id'], restore['volume_ids'][1], '/restores/' + restore['id']
         lab.reach(server, 'ACTIVE')
         lab.says(server, LINE)
         contents = Contents(cloud, volume)

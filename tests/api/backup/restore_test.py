@@ -329,6 +329,7 @@ def test_room():
                             {'restore': {'to_project': busy.project}})['restore']['id'] for _ in range(RESTORES_MAX)]
         admin.ok(413, 'POST', '/backups/restore-project', {'restore': {'project': 'demo', 'to_project': 'busy'}})
         check('unmade' not in str(Networking(busy).own('security_group')))
+        check(admin.ok(200, 'GET', '/restores/' + running[0])['restore']['image_id'] is None)   # It is not made yet.
         for one in running:
             admin.ok(202, 'POST', f'/restores/{one}/cancel')
         far.outage = None
