@@ -36,18 +36,19 @@ static void extension__waits_for_guests_only_with_a_new_size(void **state)
     expect(SLICE(SIZE_2 "\072\017error_extending"), false, 2, "available");
 }
 
-static void previous_status__counts_only_after_a_failed_restore(void **state)
+static void previous_status__counts_only_as_an_error_of_the_data(void **state)
 {
     (void)state;
     expect(SLICE(SIZE_2 "\072\012backing-up\102\006in-use"), true, 2, "available");
     expect(SLICE(SIZE_2 "\072\020restoring-backup\102\017error_restoring"), true, 2, "error_restoring");
+    expect(SLICE(SIZE_2 "\072\010deleting\102\005error\250\001\003"), true, 2, "error");
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(extension__waits_for_guests_only_with_a_new_size),
-        cmocka_unit_test(previous_status__counts_only_after_a_failed_restore),
+        cmocka_unit_test(previous_status__counts_only_as_an_error_of_the_data),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

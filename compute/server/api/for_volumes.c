@@ -50,6 +50,20 @@ static struct cinder_growth growth(void *ctx, const char *volume_id, int64_t gib
     return found;
 }
 
+static bool is_detaching(void *ctx, const char *server_id, const char *attachment_id)
+{
+    const struct nova *nova = ctx;
+    const struct mirror_record *record = mirror_get(&nova->rest.mirror, SERVER, server_id);
+
+    for (size_t i = 0; record && i < SERVER_OF(record)->n_disks; i++) {
+        const Rs__NovaDisk *disk = SERVER_OF(record)->disks[i];
+
+        if (strcmp(disk->attachment_id, attachment_id) == 0)
+            return disk->state == RS__NOVA_PART_STATE__NOVA_LEAVING;
+    }
+    return false;
+}
+
 static void on_server(void *ctx, const char *key)
 {
     struct nova *nova = ctx;
@@ -61,7 +75,8 @@ static void on_server(void *ctx, const char *key)
 
 void nova_for_volumes_start(struct nova *nova)
 {
-    static const struct cinder_servers servers = {.add_zones = add_zones, .growth = growth};
+    static const struct cinder_servers servers = {
+        .add_zones = add_zones, .growth = growth, .is_detaching = is_detaching};
 
     if (nova->options.cinder == NULL)
         return;

@@ -90,7 +90,7 @@ WAITS int cinder_volume_refill(struct cinder *cinder, const struct cinder_volume
 WAITS int cinder_volume_drop(struct cinder *cinder, const char *id, struct error *err);
 
 /* What becomes of a volume and its attachment, in this order. From the first on nobody else can have it. */
-enum cinder_use { CINDER_RESERVED, CINDER_ATTACHING, CINDER_ATTACHED, CINDER_DETACHING };
+enum cinder_use { CINDER_RESERVED, CINDER_ATTACHING, CINDER_ATTACHED };
 struct cinder_attach {
     const char     *volume_id, *server_id;
     const char     *id;                  /* Of the attachment, chosen by the caller. */

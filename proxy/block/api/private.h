@@ -45,7 +45,7 @@ enum {
     CINDER_SNAPSHOTS_MAX = 1024,             /* Likewise. */
     CINDER_JOB_MS = 60 * 1000,               /* One attempt at a disk. */
     CINDER_TRIES_MAX = 8,                    /* Then the volume is in error; about two minutes. */
-    CINDER_BUSY_TRIES = 4                    /* At a disk that somebody has open: about four seconds. */
+    CINDER_BUSY_TRIES = 4                    /* At deleting a disk that somebody has open: about four seconds. */
 };
 
 struct cinder {
@@ -90,10 +90,12 @@ const struct mirror_record *cinder_snapshot_of(const struct mirror *mirror, cons
 
 /* --- A volume's status (status.c). --- */
 bool    cinder_status_is_busy(const Rs__CinderVolume *v);   /* Work holds the volume. */
+bool    cinder_status_doubts_data(const char *status);
 void    cinder_status_begin(Rs__CinderVolume *v, char *work);
-void    cinder_status_set_use(Rs__CinderVolume *v, char *use);   /* Its attachments have changed. The status of work stays. */
+void    cinder_status_set_use(Rs__CinderVolume *v, char *use);   /* Its attachments have changed. The status of work stays, and so does doubt about the data. */
 void    cinder_status_end(const struct mirror *mirror, Rs__CinderVolume *v);
 int64_t cinder_shown_size(const struct cinder *cinder, const Rs__CinderVolume *v);   /* The old one until guests know the new one. */
+const char *cinder_shown_status(const struct cinder *cinder, const Rs__CinderVolume *v);   /* "detaching" while a server gives it back. */
 int     cinder_status_start(struct cinder *cinder);
 
 /* --- Availability zones (zone.c). --- */

@@ -119,8 +119,7 @@ int cinder_volume_discard(struct cinder *cinder, const char *id, struct error *e
 
 /* --- Attachments. --- */
 
-static const char *const uses[] = { [CINDER_RESERVED] = "reserved", [CINDER_ATTACHING] = "attaching", [CINDER_ATTACHED] = "attached",
-                                    [CINDER_DETACHING] = "attached" };
+static const char *const uses[] = { [CINDER_RESERVED] = "reserved", [CINDER_ATTACHING] = "attaching", [CINDER_ATTACHED] = "attached" };
 
 /* A volume that several may have is there for others, too, while one gets it. */
 static bool is_free(const Rs__CinderVolume *v)
@@ -161,9 +160,7 @@ static int attach(struct rest_call *call)
     if (a.record == NULL && attachment_add(call, &a, want->server_id, strcmp(a.volume->readonly, "True") == 0 ? "ro" : "rw"))
         return call->status;
     connect(call, a.attachment, want);
-    if (want->use == CINDER_DETACHING)
-        cinder_status_set_use(a.volume, "detaching");
-    return attachment_put(call, &a, want->use != CINDER_DETACHING);
+    return attachment_put(call, &a, true);
 }
 
 int cinder_attach(struct cinder *cinder, const struct cinder_attach *want, struct error *err)

@@ -15,6 +15,8 @@ struct cinder_servers {
     void (*add_zones)(void *ctx, json_t *zones);
     /* How far guests have followed the extension to 'gib' that this request asked for. */
     struct cinder_growth (*growth)(void *ctx, const char *volume_id, int64_t gib, const char *request_id);
+    /* The server has accepted a detach, which has neither ended nor failed. */
+    bool (*is_detaching)(void *ctx, const char *server_id, const char *attachment_id);
 };
 
 /* Both are borrowed until a call with NULL. */

@@ -28,6 +28,11 @@ bool cinder_status_is_busy(const Rs__CinderVolume *v)
            rest_is_word("backing-up restoring-backup", slice_str(v->status));
 }
 
+bool cinder_status_doubts_data(const char *status)
+{
+    return rest_is_word("error " FAILED_RESTORE, slice_str(status));
+}
+
 void cinder_status_begin(Rs__CinderVolume *v, char *work)
 {
     bool failed = strcmp(v->status, FAILED_RESTORE) == 0;
@@ -43,16 +48,29 @@ void cinder_status_set_use(Rs__CinderVolume *v, char *use)
             return;
         v->new_size = 0;
     }
-    if (!cinder_status_is_busy(v))
+    if (!cinder_status_is_busy(v) && !cinder_status_doubts_data(v->status))
         v->status = use;
 }
 
 void cinder_status_end(const struct mirror *mirror, Rs__CinderVolume *v)
 {
-    bool failed = strcmp(v->previous_status, FAILED_RESTORE) == 0;
+    bool failed = cinder_status_doubts_data(v->previous_status);
 
-    v->status = failed ? FAILED_RESTORE : attachment_volume_status(mirror, v, NULL);
+    v->status = failed ? v->previous_status : attachment_volume_status(mirror, v, NULL);
     v->previous_status = "";
+}
+
+/* Only the server's record says that a detach is under way, so no crash or refusal can leave the status behind. */
+const char *cinder_shown_status(const struct cinder *cinder, const Rs__CinderVolume *v)
+{
+    const Rs__CinderAttachment *a;
+
+    if (cinder->servers == NULL || !rest_is_word("in-use attaching reserved", slice_str(v->status)))
+        return v->status;
+    for (size_t i = 0; (a = attachment_of(&cinder->rest.mirror, v, i)) != NULL; i++)
+        if (a->held && cinder->servers->is_detaching(cinder->servers_ctx, a->instance_id, a->id))
+            return "detaching";
+    return v->status;
 }
 
 /* --- Extensions that wait for guests. --- */

@@ -53,6 +53,7 @@ static json_t *cinder_volume_json(struct rest_call *call, const Rs__CinderVolume
     json_object_set_new(object, "links", cinder_links_json(call, "volumes", volume->id));
     if (view == VIEW_BRIEF)
         return object;
+    json_object_set_new(object, "status", json_string(cinder_shown_status(cinder_of(call), volume)));
     json_object_set_new(object, "size", json_integer(cinder_shown_size(cinder_of(call), volume)));
     json_object_set_new(object, "bootable", json_string(volume->bootable ? "true" : "false"));
     json_object_set_new(object, "volume_type", type[0] ? json_string(type) : json_null());
@@ -107,10 +108,19 @@ static int check_bootable(struct rest_call *call)
     return rest_fail(call, 400, "Invalid input received: 'bootable = %.*s'", (int)(text.size < 50 ? text.size : 50), (const char *)text.data);
 }
 
+static bool shows_wanted_status(struct rest_call *call, const ProtobufCMessage *record)
+{
+    struct slice wanted = http_query(call->rq, "status");
+
+    return wanted.data == NULL || slice_is(wanted, cinder_shown_status(cinder_of(call), (const Rs__CinderVolume *)record));
+}
+
 int cinder_volume_list(struct rest_call *call)
 {
+    bool                   unstored = slice_is(http_query(call->rq, "status"), "detaching");
     const struct rest_list list = { .kind = VOLUME, .collection = "volumes", .path = call->route->path + 1, .fields = fields,
-                                    .field_count = REST_COUNT(fields), .show = cinder_wants_detail(call) ? show_full : show_brief };
+                                    .field_count = REST_COUNT(fields), .show = cinder_wants_detail(call) ? show_full : show_brief,
+                                    .listed = shows_wanted_status, .ignored = unstored ? "status" : NULL };
     return check_bootable(call) ? call->status : rest_list(call, &list);
 }
 
@@ -425,6 +435,8 @@ static int delete(struct rest_call *call, bool force, bool cascade, bool unused)
     volume->never_used &= strcmp(volume->status, "error") == 0;
     cinder_volume_detach(call, volume);
     volume->never_used |= unused || volume->job == RS__CINDER_JOB__CINDER_CREATE || volume->job == RS__CINDER_JOB__CINDER_COPY_IMAGE;
+    if (!cinder_status_is_busy(volume))   /* The deletion may be refused. */
+        volume->previous_status = cinder_status_doubts_data(volume->status) ? volume->status : "";
     volume->status = "deleting";
     volume->job = RS__CINDER_JOB__CINDER_DELETE;
     volume->request_id = rest_str(call, call->rq->trace);

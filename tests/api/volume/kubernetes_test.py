@@ -174,6 +174,48 @@ def test_expansion_behind_detaches():
     unpublish(volume)
 
 
+def listed_as(status):
+    found = cinder(200, 'GET', '/volumes/detail?status=' + status)['volumes']
+    check(all(one['status'] == status for one in found))
+    return [one['id'] for one in found]
+
+
+def test_detaching():
+    """A volume is detaching from the accepted request until its guest lets go, so the driver sends no second request"""
+    lab.admin.ok(200, 'POST', '//v3/types', service='volume',
+                 body={'volume_type': {'name': 'shared', 'extra_specs': {'multiattach': '<is> True'}}})
+    plain, shared, staying = lab.new_volume(), lab.new_volume(volume_type='shared'), lab.new_volume()
+    path = f'/servers/{node}/os-volume_attachments'
+    for volume in plain, shared, staying:
+        lab.api.ok(200, 'POST', path, {'volumeAttachment': {'volumeId': volume}}, '2.60')
+        lab.volume(volume, 'in-use')
+    cinder(202, 'POST', f'/volumes/{shared}/action', {'os-attach': {'host_name': 'other', 'mountpoint': '/mnt'}})
+    with frozen_node():
+        for volume in plain, shared:
+            lab.api.ok(202, 'DELETE', f'{path}/{volume}')
+            seen = get(volume)
+            check(seen['status'] == 'detaching' and node in [one['server_id'] for one in seen['attachments']])
+            lab.api.ok(400, 'DELETE', f'{path}/{volume}')
+        check(sorted(listed_as('detaching')) == sorted([plain, shared]))
+        check(staying in listed_as('in-use'))
+    lab.volume(plain, 'available')
+    check(len(lab.volume(shared, 'in-use')['attachments']) == 1 and listed_as('detaching') == [])
+    unpublish(staying)
+
+
+def test_error_outlasts_attachments():
+    """An error of the data stays when a server gives the volume back"""
+    for status in 'error', 'error_restoring':
+        volume = lab.new_volume()
+        publish(volume)
+        lab.admin.ok(202, 'POST', f'//v3/volumes/{volume}/action', {'os-reset_status': {'status': status}},
+                     service='volume')
+        lab.api.ok(202, 'DELETE', f'/servers/{node}/os-volume_attachments/{volume}')
+        until('still attached', lambda: not get(volume)['attachments'], REST_S)
+        check(get(volume)['status'] == status)
+        delete(volume)
+
+
 def test_overdue_expansion():
     """An expansion that waits too long shows error_extending and the old size, until the guest is told"""
     cloud.process.env = {'RINGSTACK_TIMERS': 'extend-wait=1'}
@@ -222,6 +264,21 @@ def test_mapped_disks():
     lab.delete(server)
 
 
+def test_unmade_volumes():
+    """A server that is being built lists only volumes that exist"""
+    server = lab.create(imageRef=None, networks='none', block_device_mapping_v2=[
+        mapping(index, 'image', lab.image, volume_size=1, delete_on_termination=True) for index in range(4)])
+
+    def is_built():
+        shown = lab.show(server)
+        attachments = lab.api.ok(200, 'GET', f'/servers/{server}/os-volume_attachments')['volumeAttachments']
+        for one in shown['os-extended-volumes:volumes_attached'] + attachments:
+            get(one['id'])
+        return shown['status'] == 'ACTIVE' and len(attachments) == 4
+    until('the server is not built', is_built, REST_S)
+    lab.delete(server)
+
+
 def test_failed_build():
     """A failed build deletes no volume, and gives all back for good"""
     lab.admin.ok(200, 'POST', '/flavors', {'flavor': {'name': 'f', 'id': 'f', 'ram': 128, 'vcpus': 1000, 'disk': 1}})
@@ -264,7 +321,8 @@ with Cloud() as cloud:
         mapping(0, 'image', lab.image, volume_size=1, delete_on_termination=True)])
     lab.reach(node, 'ACTIVE')
     run_each(report, [test_zones, test_sources, test_listing, test_group_zones, test_expansion,
-                      test_expansion_behind_detaches, test_overdue_expansion, test_failed_growth, test_failed_build,
-                      test_mapped_disks, test_busy_root])
+                      test_expansion_behind_detaches, test_detaching, test_error_outlasts_attachments,
+                      test_overdue_expansion, test_failed_growth, test_failed_build, test_mapped_disks,
+                      test_unmade_volumes, test_busy_root])
     play_pairs(lab, report, [f'stopped attached detach {work}' for work in ('extend', 'backup')], at_once=1)
 report.exit()
