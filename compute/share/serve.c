@@ -280,8 +280,8 @@ static bool ends_serving(const struct pair *p)
     return next && p->volume->share->served && !next->share->served;
 }
 
-/* A job that finds the disk open gives up, and leaves the share available as if it had been done. A dead host does not
- * end its connection, so every proxy ends its own. False: the disk is still open. Other errors are left to the job. */
+/* A job that finds the disk open fails. A dead host does not end its connection, so every proxy ends its own.
+ * False: the disk is still open. Other errors are left to the job. */
 WAITS static bool close_disk(const struct manila *manila, const char *id)
 {
     const struct disk_id disk = disk_id_of(id);

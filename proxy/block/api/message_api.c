@@ -58,7 +58,8 @@ static const struct { const char *number, *text; } actions[] = {
     [MESSAGE_SNAPSHOT_DELETE] = { "010", "delete snapshot" }, [MESSAGE_BACKUP_CREATE] = { "013", "create backup" },
     [MESSAGE_BACKUP_DELETE] = { "014", "delete backup" }, [MESSAGE_BACKUP_RESTORE] = { "015", "restore backup" },
     [MESSAGE_UPLOAD] = { "003", "copy volume to image" }, [MESSAGE_RETYPE] = { "999", "retype volume" },
-    [MESSAGE_BACKUP_VERIFY] = { "998", "verify backup" },
+    [MESSAGE_BACKUP_VERIFY] = { "998", "verify backup" }, [MESSAGE_REIMAGE] = { "005", "copy image to volume" },
+    [MESSAGE_REVERT] = { "997", "revert volume" }, [MESSAGE_DELETE] = { "996", "delete volume" },
 };
 static const struct { const char *number, *text; } details[] = {
     [DETAIL_UNKNOWN] = { "001", "An unknown error occurred." },
@@ -72,6 +73,7 @@ static const struct { const char *number, *text; } details[] = {
     [DETAIL_BACKUP_RESTORE] = { "026", "Backup driver failed to restore backup." },
     [DETAIL_UPLOAD] = { "004", "Failed to upload volume to image at backend." },
     [DETAIL_BACKUP_DAMAGED] = { "998", "The backup is damaged and cannot be restored." },
+    [DETAIL_OPEN] = { "997", "An NBD client has the volume open." },
 };
 
 static void drop_old(struct txn *txn, const char *project, int64_t now)

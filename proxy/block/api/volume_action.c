@@ -1,6 +1,9 @@
 /* proxy/block/api/volume_action.c - /volumes/ID/action: what can be done to a volume beside its fields. */
 #include "proxy/block/api/lazy_wait.h"
 #include "proxy/block/api/private.h"
+#include "proxy/block/disk/reclaim.h"
+
+enum { CLOSE_WAIT_MS = 4000, CLOSE_LOOK_MS = 100 };   /* For a client that has just disconnected. */
 
 /* A volume that is in use grows, too, for clients that know it (3.42). */
 int cinder_volume_extend(struct rest_call *call)
@@ -85,11 +88,27 @@ int cinder_volume_reset(struct rest_call *call)
     return cinder_volume_put(call, record, volume);
 }
 
+/* A client needs no attachment to have a volume open. A share's host closes the disk for the job. Other errors are left to the job. */
+WAITS static int refuse_open(struct rest_call *call)
+{
+    const struct mirror_record *record;
+    const Rs__CinderVolume     *volume = cinder_volume_copy(call, &record);
+    int64_t                     deadline = env_now(call->rest->env) + CLOSE_WAIT_MS * NS_PER_MS;
+
+    if (volume == NULL || volume->share || strcmp(volume->status, "available") != 0)
+        return call->status;
+    struct disk_id disk = disk_id_of(volume->id);
+    while (disk_check_closed(cinder_of(call)->options.disks, &disk, deadline + NS_PER_S, &(struct error) { 0 }) == -EBUSY)
+        if (env_now(call->rest->env) >= deadline || task_sleep(CLOSE_LOOK_MS * NS_PER_MS))
+            return rest_fail(call, 409, "Can't revert volume %s while an NBD client has it open. Disconnect the client first.", volume->id);
+    return 0;
+}
+
 /* To the latest snapshot (3.40). */
-int cinder_volume_revert(struct rest_call *call)
+WAITS int cinder_volume_revert(struct rest_call *call)
 {
     const struct mirror_record *record, *latest = NULL, *r = NULL;
-    Rs__CinderVolume           *volume = cinder_volume_copy(call, &record);
+    Rs__CinderVolume           *volume = refuse_open(call) ? NULL : cinder_volume_copy(call, &record);
     const char                 *wanted = rest_text(call, "snapshot_id");
 
     if (volume == NULL)
@@ -114,6 +133,7 @@ int cinder_volume_revert(struct rest_call *call)
     rest_put(call, latest, &snapshot->base);
     cinder_status_begin(volume, "reverting");
     volume->job = RS__CINDER_JOB__CINDER_REVERT;
+    volume->request_id = rest_str(call, call->rq->trace);
     volume->revert_to = snapshot->id;
     return cinder_volume_put(call, record, volume);
 }

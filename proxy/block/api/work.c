@@ -76,8 +76,15 @@ static int finish_snapshots(struct txn *txn, const Rs__CinderVolume *volume, con
     return 0;
 }
 
-WAITS static int report(struct cinder *cinder, struct agent *agent, const char *key, Rs__CinderJob job, const struct result *result,
-                        struct arena *arena)
+/* After an admin's reset, another request may want a job of the same kind, with another size, snapshot or image. */
+static bool still_wants(const struct mirror_record *record, Rs__CinderJob job, const char *request_id)
+{
+    return (record->kind == VOLUME ? VOLUME_OF(record)->job : SNAPSHOT_OF(record)->job) == job &&
+           strcmp(record_text(record->message, "request_id"), request_id) == 0;
+}
+
+WAITS static int report(struct cinder *cinder, struct agent *agent, const char *key, Rs__CinderJob job, const char *request_id,
+                        const struct result *result, struct arena *arena)
 {
     struct mirror *mirror = &cinder->rest.mirror;
     struct txn    *txn = arena_new(arena, struct txn);
@@ -87,7 +94,7 @@ WAITS static int report(struct cinder *cinder, struct agent *agent, const char *
         bool                        volume = strncmp(key, "volume/", 7) == 0;
         const struct mirror_record *record = mirror_find(mirror, volume ? VOLUME : SNAPSHOT, key);
         int                         more = 0;
-        if (record == NULL || (volume ? VOLUME_OF(record)->job : SNAPSHOT_OF(record)->job) != job)
+        if (record == NULL || !still_wants(record, job, request_id))
             return 0;   /* Somebody wants something else now. */
         ProtobufCMessage *copy = record_copy(arena, record->message);
         if (copy == NULL)
@@ -400,19 +407,41 @@ static void log_volume_done(const Rs__CinderVolume *v, const char *verb)
     log_event(LOG_EVENT(LOG_INFO, "volume.done", .kind = v->share ? "share" : "volume", .id = v->id, .name = v->name, .verb = verb, .project = v->project_id));
 }
 
+static const struct { char *good, *bad; enum message_action action; enum message_detail detail; } words[] = {
+    [RS__CINDER_JOB__CINDER_CREATE] = { "available", "error", MESSAGE_CREATE, DETAIL_CREATE },
+    [RS__CINDER_JOB__CINDER_COPY_IMAGE] = { "available", "error", MESSAGE_CREATE, DETAIL_CREATE },
+    [RS__CINDER_JOB__CINDER_EXTEND] = { NULL, "error_extending", MESSAGE_EXTEND, DETAIL_EXTEND },
+    [RS__CINDER_JOB__CINDER_DELETE] = { "deleting", "error_deleting", MESSAGE_DELETE, DETAIL_UNKNOWN },
+    [RS__CINDER_JOB__CINDER_REVERT] = { NULL, "error", MESSAGE_REVERT, DETAIL_UNKNOWN },
+    [RS__CINDER_JOB__CINDER_UPLOAD] = { NULL, NULL, MESSAGE_UPLOAD, DETAIL_UPLOAD },
+    [RS__CINDER_JOB__CINDER_REIMAGE] = { NULL, "error", MESSAGE_REIMAGE, DETAIL_UNKNOWN },
+    [RS__CINDER_JOB__CINDER_RETYPE] = { NULL, NULL, MESSAGE_RETYPE, DETAIL_UNKNOWN },
+    [RS__CINDER_JOB__CINDER_UPLOAD_QCOW2] = { NULL, NULL, MESSAGE_UPLOAD, DETAIL_UPLOAD },
+};
+
+/* Somebody has the volume open without an attachment, so the volume stays as it was. */
+static bool is_refused_deletion(const Rs__CinderVolume *v, int rc)
+{
+    return v->job == RS__CINDER_JOB__CINDER_DELETE && rc == -EBUSY;
+}
+
+/* The result of a failure points to 'why'. */
+static struct result result_of(const Rs__CinderVolume *v, int rc, struct cinder_message *why)
+{
+    if (rc == 0)
+        return (struct result) { .status = words[v->job].good, .gone = v->job == RS__CINDER_JOB__CINDER_DELETE };
+    *why = (struct cinder_message) { v->project_id, v->request_id, "VOLUME", v->id, words[v->job].action, words[v->job].detail };
+    if (v->job == RS__CINDER_JOB__CINDER_CREATE && rc == -EINVAL) {
+        why->action = MESSAGE_SCHEDULE;
+        why->detail = DETAIL_NO_BACKEND;
+    }
+    if (rc == -EBUSY && (v->job == RS__CINDER_JOB__CINDER_DELETE || v->job == RS__CINDER_JOB__CINDER_REVERT))
+        why->detail = DETAIL_OPEN;
+    return (struct result) { .status = is_refused_deletion(v, rc) ? NULL : words[v->job].bad, .why = why };
+}
+
 WAITS static int run_job(struct cinder *cinder, enum lane lane, const char *key, uint32_t tries, struct arena *arena, struct error *err)
 {
-    static const struct { char *good, *bad; enum message_action action; enum message_detail detail; } words[] = {
-        [RS__CINDER_JOB__CINDER_CREATE] = { "available", "error", MESSAGE_CREATE, DETAIL_CREATE },
-        [RS__CINDER_JOB__CINDER_COPY_IMAGE] = { "available", "error", MESSAGE_CREATE, DETAIL_CREATE },
-        [RS__CINDER_JOB__CINDER_EXTEND] = { NULL, "error_extending", MESSAGE_EXTEND, DETAIL_EXTEND },
-        [RS__CINDER_JOB__CINDER_DELETE] = { "deleting", "error_deleting", MESSAGE_NONE, DETAIL_UNKNOWN },
-        [RS__CINDER_JOB__CINDER_REVERT] = { NULL, "error", MESSAGE_NONE, DETAIL_UNKNOWN },
-        [RS__CINDER_JOB__CINDER_UPLOAD] = { NULL, NULL, MESSAGE_UPLOAD, DETAIL_UPLOAD },
-        [RS__CINDER_JOB__CINDER_REIMAGE] = { NULL, "error", MESSAGE_NONE, DETAIL_UNKNOWN },
-        [RS__CINDER_JOB__CINDER_RETYPE] = { NULL, NULL, MESSAGE_RETYPE, DETAIL_UNKNOWN },
-        [RS__CINDER_JOB__CINDER_UPLOAD_QCOW2] = { NULL, NULL, MESSAGE_UPLOAD, DETAIL_UPLOAD },
-    };
     const struct mirror_record *record = mirror_find(&cinder->rest.mirror, VOLUME, key);
     const Rs__CinderVolume     *v = record ? record_copy(arena, record->message) : NULL;
 
@@ -435,8 +464,9 @@ WAITS static int run_job(struct cinder *cinder, enum lane lane, const char *key,
     if (rc == CINDER_RECYCLED || rc == WAIT_ENDED)
         return 0;
     if (rc == NEEDS_COPY)   /* Recorded first: the policies may change between attempts. */
-        return report(cinder, cinder->volumes, key, v->job, &(struct result) { .next = RS__CINDER_JOB__CINDER_COPY_IMAGE, .status = v->status }, arena);
-    if (rc && (rc == -ECANCELED || rc == -EAGAIN || (cinder_may_pass(rc) && tries < (rc == -EBUSY ? CINDER_BUSY_TRIES : CINDER_TRIES_MAX))))
+        return report(cinder, cinder->volumes, key, v->job, v->request_id,
+                      &(struct result) { .next = RS__CINDER_JOB__CINDER_COPY_IMAGE, .status = v->status }, arena);
+    if (rc && (rc == -ECANCELED || rc == -EAGAIN || (cinder_may_pass(rc) && tries < (is_refused_deletion(v, rc) ? CINDER_BUSY_TRIES : CINDER_TRIES_MAX))))
         return rc;
     if (rc)
         log_event_with(LOG_EVENT(LOG_WARN, "volume.failed", .kind = v->share ? "share" : "volume", .id = v->id, .name = v->name, .verb = name_job(v->job),
@@ -446,16 +476,10 @@ WAITS static int run_job(struct cinder *cinder, enum lane lane, const char *key,
         log_warn("volume.retype_not_undone", "volume=%s why=\"%s\"", v->id, err->text);
     if (rc && words[v->job].action == MESSAGE_UPLOAD && v->upload)
         cinder->images->kill(cinder->images->ctx, v->upload->image_id);
-    struct cinder_message why = { v->project_id, v->request_id, "VOLUME", v->id, words[v->job].action, words[v->job].detail };
-    if (v->job == RS__CINDER_JOB__CINDER_CREATE && rc == -EINVAL) {
-        why.action = MESSAGE_SCHEDULE;
-        why.detail = DETAIL_NO_BACKEND;
-    }
-    /* Somebody has it open, without an attachment: it stays. */
-    struct result result = { .status = rc == -EBUSY && lane == LANE_QUICK ? NULL : rc ? words[v->job].bad : words[v->job].good,
-                             .gone = rc == 0 && v->job == RS__CINDER_JOB__CINDER_DELETE, .why = rc && why.action != MESSAGE_NONE ? &why : NULL };
+    struct cinder_message why;
+    struct result result = result_of(v, rc, &why);
     struct agent *agents[] = { [LANE_QUICK] = cinder->volumes, [LANE_COPIES] = cinder->copies, [LANE_IMAGE_COPIES] = cinder->image_copies };
-    int reported = report(cinder, agents[lane], key, v->job, &result, arena);
+    int reported = report(cinder, agents[lane], key, v->job, v->request_id, &result, arena);
     if (rc == 0 && reported == 0)
         log_volume_done(v, name_job(v->job));
     return reported;
@@ -529,7 +553,7 @@ WAITS static int make_snapshot(void *ctx, const char *key, uint32_t tries, struc
                                   creates ? DETAIL_SNAPSHOT_CREATE : DETAIL_SNAPSHOT_DELETE };
     struct result result = { .status = rc == 0 ? "available" : creates ? "error" : "error_deleting", .gone = rc == 0 && !creates,
                              .progress = rc == 0 ? "100%" : NULL, .why = rc ? &why : NULL };
-    int reported = report(cinder, cinder->snapshots, key, s->job, &result, arena);
+    int reported = report(cinder, cinder->snapshots, key, s->job, s->request_id, &result, arena);
     if (rc == 0 && reported == 0)
         log_event(LOG_EVENT(LOG_INFO, "snapshot.done", .kind = "snapshot", .id = s->id, .name = s->name, .verb = name_job(s->job),
                             .project = s->project_id));

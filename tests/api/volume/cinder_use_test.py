@@ -5,7 +5,7 @@ import os
 from testkit import stock
 from testkit.cases import run_named
 from testkit.cinder import Api, fault
-from testkit.cloud import Cloud, Report, check, payload
+from testkit.cloud import Cloud, Report, check, payload, until
 from testkit.keystone import demo_password
 from testkit.nbd_client import Disk
 
@@ -105,6 +105,44 @@ def test_actions(cloud, admin, demo):
     admin.action(path, 'os-force_detach', {'attachment_id': None, 'connector': None})
     check(status(demo, v) == 'available')
     demo.delete(path)
+
+
+def test_errors_stay(cloud, admin, demo):
+    """No change of attachments ends an error of the data."""
+    for error in 'error', 'error_restoring':
+        v = demo.volume()
+        path, host = '/volumes/' + v['id'], {'instance_uuid': SERVER, 'mountpoint': '/dev/vdb'}
+        body = {'attachment': {'volume_uuid': v['id'], 'instance_uuid': SERVER}}
+        first, second = ('/attachments/' + demo.ok(200, 'POST', '/attachments', body, version='3.44')['attachment']['id']
+                         for _ in range(2))
+        admin.action(path, 'os-reset_status', {'status': error})
+        for change in ((204, 'POST', first + '/action', {'os-complete': None}), (202, 'POST', path + '/action', {'os-attach': host}),
+                       (200, 'DELETE', second), (202, 'POST', path + '/action', {'os-detach': {}})):
+            demo.ok(*change, version='3.44')
+            check(status(demo, v) == error, change)
+        demo.delete(path)
+
+
+def test_open_volume(cloud, admin, demo):
+    """A client without an attachment prevents a revert and a deletion, and neither looks as if it was done."""
+    v = demo.volume()
+    path, revert = '/volumes/' + v['id'], {'snapshot_id': demo.snapshot(v['id'])['id']}
+    with Disk(cloud.base + 9, v['id']) as d:
+        d.write(0, payload(1, 4096))
+        fault(demo.action(path, 'revert', revert, 409, version='3.40'), 'conflictingRequest', 'has it open')
+        check(status(demo, v) == 'available' and d.read(0, 4096) == payload(1, 4096))
+    demo.action(path, 'revert', revert, version='3.40')
+    demo.until(path, 'available')
+    with Disk(cloud.base + 9, v['id']) as d:
+        check(d.read(0, 4096) == bytes(4096))
+        admin.action(path, 'os-reset_status', {'status': 'error'})
+        demo.ok(202, 'DELETE', path + '?cascade=true')
+        until('the deletion goes on', lambda: status(demo, v) != 'deleting')
+        check(status(demo, v) == 'error')
+    message, = demo.ok(200, 'GET', '/messages?resource_uuid=' + v['id'], version='3.5')['messages']
+    check(message['user_message'] == 'delete volume:An NBD client has the volume open.')
+    demo.ok(202, 'DELETE', path + '?cascade=true')
+    demo.until(path, None)
 
 
 def test_transfers(cloud, admin, demo):
@@ -269,7 +307,8 @@ def test_clients(cloud, admin, demo):
 def main():
     with Cloud() as cloud:
         admin, demo = Api(cloud), Api(cloud, 'demo', demo_password(cloud))
-        tests = (test_attachments, test_multiattach, test_actions, test_transfers, test_groups, test_limits, test_messages, test_clients)
+        tests = (test_attachments, test_multiattach, test_actions, test_errors_stay, test_open_volume, test_transfers, test_groups,
+                 test_limits, test_messages, test_clients)
         run_named(report, tests, cloud, admin, demo)
     report.exit()
 

@@ -45,4 +45,15 @@ with Cloud('--no-compute') as cloud, ThreadPoolExecutor(AT_ONCE) as pool:
         shared.type('member')
         shared.api.ok(202, 'POST', '/group_types', {'group_type': {'name': 'set'}}, version='3.11')
         list(pool.map(copy_group_then_extend, [shared] * 2 * AT_ONCE, range(2 * AT_ONCE)))
+    with report.test("a job that an admin's reset has overtaken does not count for the next request"):
+        first, second = (shared.images.image(payload(seed, 1 << 20) * mib) for seed, mib in ((1, 64), (2, 1)))
+        volume = shared.api.volume()
+        path = '/volumes/' + volume['id']
+        for image in first, second:   # Each image has its disk afterwards, so that its copy begins at once.
+            shared.api.volume(imageRef=image['id'])
+        for image in first, second:
+            shared.api.action(path, 'os-reset_status', {'status': 'available'})
+            shared.api.action(path, 'os-reimage', {'image_id': image['id']}, version='3.68')
+        shared.api.until(path, 'available', looks=3000)
+        check(shared.read(volume, 2 << 20) == payload(2, 1 << 20) + bytes(1 << 20))
 report.exit()
