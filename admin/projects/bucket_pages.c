@@ -6,7 +6,7 @@
 #include "admin/services.h"
 #include "base/words.h"
 
-enum { LIST_MS = 20000, BUCKETS_AT_ONCE = 500 };
+enum { LIST_MS = 20000, BUCKETS_AT_ONCE = 500, LISTING_ARENA_MAX = 16 * 1024 * 1024 };
 
 /* Sets the marker if the page is 'full', or its time is over. */
 static int end_page_if_due(struct bucket_page *p, struct slice account, struct slice bucket, bool full)
@@ -17,14 +17,15 @@ static int end_page_if_due(struct bucket_page *p, struct slice account, struct s
     return p->marker ? 0 : -ENOMEM;
 }
 
-WAITS static int visit_buckets(struct bucket_page *p, struct slice account, struct slice after)
+WAITS static int visit_buckets(struct bucket_page *p, struct slice account, struct slice after,
+                               struct arena *arena)
 {
     struct row_range range = {.after = after, .limit = BUCKETS_AT_ONCE};
     struct container_item *items;
     uint32_t count = 0;
     bool more = false;
     int rc = account_list(p->cloud->services->objects, account, &range, cloud_deadline(p->cloud, LIST_MS),
-                          p->arena, &items, &count, &more, p->err);
+                          arena, &items, &count, &more, p->err);
 
     if (rc && p->unlisted) {
         p->unlisted(p->arg, account);
@@ -72,6 +73,8 @@ int bucket_page_visit(struct bucket_page *p, struct slice marker)
     if (!a.names || a.failed)
         return -ENOMEM;
     qsort(a.names, a.count, sizeof *a.names, texts_compare);
+    struct arena listing; /* Even an empty account's takes room, and a page can have thousands. */
+    arena_init(&listing, LISTING_ARENA_MAX);
     for (size_t i = 0; rc == 0 && !p->marker && i < a.count; i++) {
         struct slice account = slice_str(a.names[i]);
         int order = slice_compare(account, first);
@@ -81,7 +84,9 @@ int bucket_page_visit(struct bucket_page *p, struct slice marker)
         if (rc == 0 && order > 0)
             rc = end_page_if_due(p, account, SLICE(""), false);
         if (rc == 0 && order >= 0 && !p->marker)
-            rc = visit_buckets(p, account, order == 0 ? marker : SLICE_NONE);
+            rc = visit_buckets(p, account, order == 0 ? marker : SLICE_NONE, &listing);
+        arena_reset(&listing);
     }
+    arena_done(&listing);
     return rc;
 }
