@@ -24,6 +24,8 @@ static const struct section {
     {"plain_volume", "Volumes that are not encrypted", "ID", NULL, false},
     {"plain_share", "Shares that are not encrypted", "ID", NULL, false},
     {"plain_server", "Servers whose own disks are not encrypted", "ID", NULL, false},
+    {"plain_memory", "Suspended servers, whose memory is in a plain file", "ID", "HOST", false},
+    {"plain_image", "Images that are not encrypted", "ID", NULL, false},
     {"plain_bucket", "Buckets that do not encrypt new objects", NULL, NULL, false},
     {"plain_objects", "Buckets with older objects that are not encrypted", NULL, "SUCH AS", false},
 };
@@ -62,7 +64,7 @@ static void print_section(const struct section *s, const json_t *findings)
     putchar('\n');
 }
 
-static void print_report(const json_t *findings, const json_t *unread, json_int_t sampled)
+static void print_report(const json_t *findings, const json_t *unread)
 {
     struct text_table table = {0};
     const json_t *u;
@@ -70,8 +72,6 @@ static void print_report(const json_t *findings, const json_t *unread, json_int_
 
     for (i = 0; i < sizeof sections / sizeof *sections; i++)
         print_section(&sections[i], findings);
-    if (sampled)
-        printf("Buckets of which only the first 1,000 objects were examined: %lld\n", (long long)sampled);
     if (json_array_size(unread) == 0) {
         printf("Findings: %zu\n", json_array_size(findings));
         return;
@@ -86,11 +86,13 @@ static void print_report(const json_t *findings, const json_t *unread, json_int_
 
 int cmd_exposure(int argc, char **argv)
 {
-    const char *days = NULL;
-    const struct cli_option options[] = {{"unused-days", CLI_STRING, "N",
-                                          "days after which a user or key counts as unused; 90 by default",
-                                          &days, 0, 0},
-                                         CLI_END};
+    const char *days = NULL, *objects = NULL;
+    const struct cli_option options[] = {
+        {"unused-days", CLI_STRING, "N", "days after which a user or key counts as unused; 90 by default",
+         &days, 0, 0},
+        {"objects", CLI_STRING, "N", "the most objects to examine in one bucket; 1000000 by default",
+         &objects, 0, 0},
+        CLI_END};
     struct client c = {
         .command = {.name = "ringstack exposure",
                     .summary = "Report what is public, open to the world, unused or not encrypted. The exit "
@@ -102,24 +104,23 @@ int cmd_exposure(int argc, char **argv)
     if (rc >= 0)
         return rc;
     json_t *findings = json_array(), *unread = json_array(), *marker = NULL;
-    json_int_t sampled = 0;
     do {
         json_t *page = NULL;
 
-        rc = client_call(&c, "GET", "/exposure",
-                         json_pack("{s:s*, s:o*}", "unused_days", days, "marker", marker), &page);
+        rc = client_call(
+            &c, "GET", "/exposure",
+            json_pack("{s:s*, s:s*, s:o*}", "unused_days", days, "objects", objects, "marker", marker),
+            &page);
         json_array_extend(findings, json_object_get(page, "findings"));
         json_array_extend(unread, json_object_get(page, "unread"));
-        sampled += number_of(page, "sampled_buckets");
         marker = json_incref(json_object_get(page, "marker"));
         json_decref(page);
     } while (rc == 0 && json_is_string(marker));
-    json_t *report =
-        json_pack("{s:o, s:o, s:I}", "findings", findings, "unread", unread, "sampled_buckets", sampled);
+    json_t *report = json_pack("{s:o, s:o}", "findings", findings, "unread", unread);
     if (rc == 0 && c.json)
         print_json(report);
     else if (rc == 0)
-        print_report(findings, unread, sampled);
+        print_report(findings, unread);
     int status = rc ? client_failed(&c) : json_array_size(unread) > 0;
     json_decref(report);
     return status;

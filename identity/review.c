@@ -23,6 +23,12 @@ static bool can_log_in(struct identity *identity, const char *user_id, struct id
 
 /* --- Admins. --- */
 
+/* A reseller admin reads and changes the objects of every project. */
+static bool has_admin_role(struct identity *identity, const struct identity_context *who)
+{
+    return api_is_admin(identity, who) || identity_has_role(who, "ResellerAdmin");
+}
+
 static bool is_admin_in(struct identity *identity, const char *user_id, enum token_scope scope,
                         struct slice scope_id)
 {
@@ -32,20 +38,40 @@ static bool is_admin_in(struct identity *identity, const char *user_id, enum tok
     text_copy(token.user_id, sizeof token.user_id, user_id);
     snprintf(token.scope_id, sizeof token.scope_id, "%.*s", SLICE_ARG(scope_id));
     return can_log_in(identity, user_id, &who) && check_scope(identity, &token, &who) == 0 &&
-           api_is_admin(identity, &who);
+           has_admin_role(identity, &who);
 }
 
-/* In a scope where a grant of this kind and target counts. */
-static bool is_admin_by(struct identity *identity, const char *user_id, char kind, struct slice target)
+/* The project in which an inherited grant is judged: one where it makes an admin, or else the first that it reaches. Judging
+ * each member of a group in each project would hold up the loop. Empty: it reaches none. */
+static struct slice choose_project_below(struct identity *identity, char kind, struct slice target,
+                                         const char *holder)
 {
-    if (kind == GRANT_PROJECT || kind == GRANT_DOMAIN)
-        return is_admin_in(identity, user_id, kind == GRANT_PROJECT ? TOKEN_PROJECT : TOKEN_DOMAIN, target);
+    char above[IDENTITY_ID_MAX];
+    const char *first = NULL;
+
+    snprintf(above, sizeof above, "%.*s", SLICE_ARG(target));
+    for (const struct mirror_record *r = identity->model.first[MODEL_PROJECT]; r; r = r->after) {
+        const Rs__IdentityProject *project = MIRROR_MESSAGE(r, Rs__IdentityProject);
+
+        if (kind == GRANT_BELOW_DOMAIN ? strcmp(project->domain_id, above) != 0
+                                       : !project_below(identity, project, above))
+            continue;
+        struct identity_context who = {0};
+        if (check_project(identity, project->id, &who) != 0)
+            continue;
+        check_roles(identity, GRANT_PROJECT, project->id, holder, &who);
+        if (has_admin_role(identity, &who))
+            return slice_str(project->id);
+        first = first ?: project->id;
+    }
+    return slice_str(first ?: "");
+}
+
+static enum token_scope scope_of_grant(char kind)
+{
     if (kind == GRANT_SYSTEM)
-        return is_admin_in(identity, user_id, TOKEN_SYSTEM, SLICE(""));
-    for (const struct mirror_record *r = identity->model.first[MODEL_PROJECT]; r; r = r->after)
-        if (is_admin_in(identity, user_id, TOKEN_PROJECT, slice_str(record_text(r->message, "id"))))
-            return true;
-    return false;
+        return TOKEN_SYSTEM;
+    return kind == GRANT_DOMAIN ? TOKEN_DOMAIN : TOKEN_PROJECT;
 }
 
 /* An OpenID provider's users have no password here, and their second factor is the provider's. */
@@ -54,13 +80,13 @@ static bool password_is_enough(const Rs__IdentityUser *user)
     return (user->password_hash[0] || user->directory_dn[0]) && factor_enough(user, TOKEN_BY_PASSWORD);
 }
 
-static void review_holder(struct identity *identity, const char *user_id, char kind, struct slice target,
-                          json_t *reported, exposure_fn found, void *arg)
+static void review_holder(struct identity *identity, const char *user_id, enum token_scope scope,
+                          struct slice target, json_t *reported, exposure_fn found, void *arg)
 {
     const Rs__IdentityUser *user = model_user(&identity->model, user_id);
 
     if (!user || json_object_get(reported, user_id) || !password_is_enough(user) ||
-        !is_admin_by(identity, user_id, kind, target))
+        !is_admin_in(identity, user_id, scope, target))
         return;
     json_object_set_new(reported, user_id, json_true());
     report_user(identity, "admin_without_factor", user, 0, found, arg);
@@ -72,12 +98,15 @@ void review_admins(struct identity *identity, exposure_fn found, void *arg)
 
     for (const struct mirror_record *r = identity->model.first[MODEL_GRANT]; r; r = r->after) {
         struct slice rest = slice_from(slice_str(r->key), strlen("grant/"));
-        struct slice kind = slice_cut(&rest, '/'), target = slice_cut(&rest, '/');
+        char kind = (char)slice_cut(&rest, '/').data[0];
+        struct slice target = slice_cut(&rest, '/');
         const char *holder = strrchr(r->key, '/') + 1;
 
-        review_holder(identity, holder, (char)kind.data[0], target, reported, found, arg);
+        if (kind == GRANT_BELOW_PROJECT || kind == GRANT_BELOW_DOMAIN)
+            target = choose_project_below(identity, kind, target, holder);
+        review_holder(identity, holder, scope_of_grant(kind), target, reported, found, arg);
         MIRROR_EACH_BY(member, &identity->model, MODEL_MEMBER, "group_id", holder)
-            review_holder(identity, record_text(member->message, "user_id"), (char)kind.data[0], target,
+            review_holder(identity, record_text(member->message, "user_id"), scope_of_grant(kind), target,
                           reported, found, arg);
     }
     json_decref(reported);

@@ -91,7 +91,7 @@ const struct admin_call admin_calls[] = {
     {POST("/users/keys", "/users/keys", user_keys_list), .members = {M("user", TEXT, 0), M("project", TEXT, 0), M("marker", TEXT, 0)}},
     {POST("/users/hand-over", "/users/hand-over", user_keys_hand_over),
      .members = {M("user", TEXT, ADMIN_REQUIRED), M("project", TEXT, 0), M("marker", TEXT, 0)}},
-    {GET("/exposure", "/exposure", exposure_call), .members = {M("unused_days", TEXT, 0), M("marker", TEXT, 0)}},
+    {GET("/exposure", "/exposure", exposure_call), .members = {M("unused_days", TEXT, 0), M("objects", TEXT, 0), M("marker", TEXT, 0)}},
     {GET("/encryption", NULL, encryption_call_show)},
     {POST("/encryption", NULL, encryption_call_set), .members = {M("on", FLAG, ADMIN_REQUIRED), M("project", TEXT, 0)}},
     {GET("/top", "/top", top_call)},

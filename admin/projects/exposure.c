@@ -1,6 +1,7 @@
 /* admin/projects/exposure.c - see exposure.h.
  *
- * A marker is "PART/POSITION". What cannot be read goes into "unread", and the report goes on. */
+ * A marker is "PART/POSITION". The position of the buckets is "ACCOUNT/BUCKET", and inside a bucket a cursor follows.
+ * What cannot be read goes into "unread", and the report goes on. */
 #include "admin/projects/exposure.h"
 
 #include <stdio.h>
@@ -8,21 +9,26 @@
 #include "admin/projects/bucket_pages.h"
 #include "admin/proxy_call.h"
 #include "admin/services.h"
+#include "base/hex.h"
 #include "base/text.h"
+#include "base/timer_override.h"
 #include "compute/network/trace/open_ports.h"
 #include "identity/review.h"
 #include "proto/cinder.pb-c.h"
+#include "proto/image.pb-c.h"
 #include "proto/server.pb-c.h"
 #include "proxy/block/api/private.h"
+#include "proxy/object/guard.h"
 #include "proxy/s3/public.h"
 #include "proxy/s3/website.h"
 #include "proxy/swift/call.h"
 
 enum {
-    PAGE_MS = 5000,
+    PAGE_S = 5,
     STEP_MS = 10000,
     PAGE_FINDINGS_MAX = 50000,
-    OBJECTS_EXAMINED_MAX = 1000, /* Of one bucket. */
+    OBJECTS_AT_ONCE = 1000,
+    OBJECTS_PER_BUCKET = 1000000, /* Unless the request gives another limit. */
     ARENA_MAX = 64 * 1024 * 1024,
     UNUSED_DAYS = 90,
     UNUSED_DAYS_MAX = 3650,
@@ -34,9 +40,9 @@ struct report {
     const char *part;
     struct arena arena, step; /* Of the page; of one record or bucket. */
     int64_t ends, since_s;
+    uint64_t objects_max; /* Of one bucket. */
     json_t *findings, *unread;
-    bool incomplete; /* A finding or a failure could not be added. */
-    json_int_t sampled;
+    bool incomplete;      /* A finding or a failure could not be added. */
     const char *position; /* Where the part goes on; NULL: it is done. */
     struct error err;
 };
@@ -162,7 +168,7 @@ WAITS static int report_ports(struct report *r, const char *after)
     return neutron ? visit_records(r, neutron_mirror(neutron), "port/", after, visit_port) : 0;
 }
 
-/* --- Volumes, shares and servers. --- */
+/* --- Volumes, shares, servers and images. --- */
 
 WAITS static void visit_volume(struct report *r, const void *record)
 {
@@ -216,6 +222,8 @@ WAITS static void visit_server(struct report *r, const void *record)
         add_unread(r, s->project_id, s->name, error_text(rc));
     if (plain)
         add_finding(r, &(struct exposure){"plain_server", s->project_id, s->id, s->name, NULL, 0});
+    if (strcmp(s->vm_state, "suspended") == 0) /* libvirt cannot encrypt the file. */
+        add_finding(r, &(struct exposure){"plain_memory", s->project_id, s->id, s->name, s->host, 0});
 }
 
 WAITS static int report_servers(struct report *r, const char *after)
@@ -223,6 +231,35 @@ WAITS static int report_servers(struct report *r, const char *after)
     struct nova *nova = r->cloud->services->nova;
 
     return nova ? visit_records(r, &nova_rest(nova)->mirror, "server/", after, visit_server) : 0;
+}
+
+WAITS static void visit_image(struct report *r, const void *record)
+{
+    const Rs__GlanceImage *image = record;
+
+    for (size_t i = 0; i <= image->n_copies; i++) {
+        const Rs__GlanceCopy *copy = i < image->n_copies ? image->copies[i] : image->staged;
+        struct disk_info info;
+
+        if (!copy || !copy->disk[0])
+            continue;
+        struct disk_id id = disk_id_of(copy->disk);
+        int rc = disk_info(r->cloud->services->disks, &id, cloud_deadline(r->cloud, STEP_MS), &info, &r->err);
+        if (rc == -ENOENT || (rc == 0 && info.key.size))
+            continue;
+        if (rc)
+            add_unread(r, image->owner, image->name, error_text(rc));
+        else
+            add_finding(r, &(struct exposure){"plain_image", image->owner, image->id, image->name, NULL, 0});
+        return;
+    }
+}
+
+WAITS static int report_images(struct report *r, const char *after)
+{
+    struct glance *glance = r->cloud->services->glance;
+
+    return glance ? visit_records(r, &glance_rest(glance)->mirror, "image/", after, visit_image) : 0;
 }
 
 /* --- Buckets. --- */
@@ -262,30 +299,115 @@ WAITS static int examine_settings(struct report *r, const struct container *c, s
     return 0;
 }
 
-WAITS static int examine_objects(struct report *r, struct container *c, struct exposure bucket)
+/* How far a bucket's objects and their older versions are examined. In a marker: "SEEN/FOUND/VERSION/NAME IN HEX". */
+enum { FOUND_PUBLIC = 1, FOUND_PLAIN = 2 };
+struct object_cursor {
+    uint64_t seen, found;
+    char version[VERSION_TEXT_MAX + 1];
+    uint8_t name[OBJECT_NAME_MAX];
+    size_t name_size;
+};
+
+static bool parse_cursor(struct slice text, struct object_cursor *ret)
 {
-    struct slice open = SLICE_NONE, plain = SLICE_NONE;
-    struct row_page page;
-    int rc =
-        container_list(r->cloud->services->objects, c, &(struct row_range){.limit = OBJECTS_EXAMINED_MAX},
-                       cloud_deadline(r->cloud, STEP_MS), &r->step, &page, &r->err);
+    struct version_ref unused;
 
-    for (uint32_t i = 0; rc == 0 && i < page.count; i++) {
-        const Rs__ObjectMeta *meta =
-            RECORD_UNPACK(&r->step, rs__object_meta, pb_slice(page.entries[i].value->meta));
+    if (!slice_u64(slice_cut(&text, '/'), &ret->seen) || !slice_u64(slice_cut(&text, '/'), &ret->found))
+        return false;
+    struct slice version = slice_cut(&text, '/');
+    snprintf(ret->version, sizeof ret->version, "%.*s", SLICE_ARG(version));
+    ret->name_size = text.size / 2;
+    return version_parse(version, &unused) == 0 && ret->name_size <= sizeof ret->name &&
+           hex_decode(ret->name, ret->name_size, text);
+}
 
-        if (!meta)
-            return -E_CORRUPT;
-        if (!open.size && object_acl_is_public(c, meta))
-            open = page.entries[i].name;
-        if (!plain.size && !meta->encryption && page.entries[i].value->size)
-            plain = page.entries[i].name;
+static int pause_in_bucket(struct report *r, const struct container *c, const struct object_cursor *at)
+{
+    char name[2 * OBJECT_NAME_MAX + 1];
+
+    hex_encode(name, at->name, at->name_size);
+    r->position =
+        arena_printf(&r->arena, "%.*s/%.*s/%llu/%llu/%s/%s", SLICE_ARG(c->account), SLICE_ARG(c->name),
+                     (unsigned long long)at->seen, (unsigned long long)at->found, at->version, name);
+    return r->position ? 0 : -ENOMEM;
+}
+
+/* What more objects could add to the report. */
+static uint64_t still_sought(const struct container *c, const struct object_cursor *at)
+{
+    uint64_t sought = guard_public_acls_count(c->config) ? FOUND_PUBLIC : 0;
+
+    if (container_encryption(c).kind != ENCRYPTION_NONE)
+        sought |= FOUND_PLAIN;
+    return sought & ~at->found;
+}
+
+WAITS static int examine_listing(struct report *r, struct container *c, struct exposure bucket,
+                                 struct object_cursor *at, struct arena *arena, bool *ret_more)
+{
+    uint64_t left = r->objects_max - at->seen;
+    struct version_range range = {.after = slice_of(at->name, at->name_size),
+                                  .after_version_given = at->version[0],
+                                  .limit = left < OBJECTS_AT_ONCE ? (uint32_t)left : OBJECTS_AT_ONCE};
+    struct version_page page;
+    int rc = version_parse(slice_str(at->version), &range.after_version)
+                 ?: object_list_versions(r->cloud->services->objects, c, &range,
+                                         cloud_deadline(r->cloud, STEP_MS), arena, &page, &r->err);
+
+    if (rc)
+        return rc;
+    for (uint32_t i = 0; i < page.count; i++) {
+        const struct version_item *item = &page.items[i];
+        uint64_t found = object_acl_is_public(c, item->meta) ? FOUND_PUBLIC : 0;
+
+        if (!item->meta->encryption && object_size_of(item->meta, item->stored))
+            found |= FOUND_PLAIN;
+        found &= item->meta->delete_marker ? 0 : still_sought(c, at);
+        at->found |= found;
+        at->seen++;
+        at->name_size = item->name.size;
+        memcpy(at->name, item->name.data, item->name.size);
+        version_text(item->meta, at->version);
+        if (!found)
+            continue;
+        struct slice name =
+            item->current
+                ? item->name
+                : slice_str(arena_printf(arena, "%.*s (version %s)", SLICE_ARG(item->name), at->version));
+        if (found & FOUND_PUBLIC)
+            add_of_bucket(r, bucket, "public_objects", name);
+        if (found & FOUND_PLAIN)
+            add_of_bucket(r, bucket, "plain_objects", name);
     }
-    if (open.size)
-        add_of_bucket(r, bucket, "public_objects", open);
-    if (plain.size && container_encryption(c).kind != ENCRYPTION_NONE)
-        add_of_bucket(r, bucket, "plain_objects", plain);
-    r->sampled += rc == 0 && page.more;
+    *ret_more = page.more;
+    return 0;
+}
+
+WAITS static int examine_objects(struct report *r, struct container *c, struct exposure bucket,
+                                 struct object_cursor *at)
+{
+    uint64_t seen_before = at->seen;
+    struct arena arena;
+    bool more = true;
+    int rc = 0;
+
+    arena_init(&arena, ARENA_MAX);
+    while (rc == 0 && more && !r->position && still_sought(c, at)) {
+        if (at->seen >= r->objects_max) {
+            add_unread(
+                r, bucket.project_id, bucket.name,
+                arena_printf(&arena,
+                             "only %llu of its objects were examined; see 'ringstack exposure --objects'",
+                             (unsigned long long)at->seen));
+            break;
+        }
+        if (at->seen > seen_before && env_now(r->cloud->env) >= r->ends)
+            rc = pause_in_bucket(r, c, at);
+        else
+            rc = examine_listing(r, c, bucket, at, &arena, &more);
+        arena_reset(&arena);
+    }
+    arena_done(&arena);
     return rc;
 }
 
@@ -295,21 +417,28 @@ static const char *project_of(struct report *r, struct slice account)
     return arena_str(&r->step, account);
 }
 
-WAITS static int visit_bucket(void *report, struct slice account, struct slice name)
+WAITS static int examine_bucket(struct report *r, struct slice account, struct slice name,
+                                struct object_cursor *at)
 {
-    struct report *r = report;
     struct container *c = NULL;
 
     arena_reset(&r->step);
     const struct exposure bucket = {.project_id = project_of(r, account), .name = arena_str(&r->step, name)};
     int rc = container_open(r->cloud->services->objects, account, name, true,
                             cloud_deadline(r->cloud, STEP_MS), &c, &r->err);
+    if (rc == 0 && at->seen == 0)
+        rc = examine_settings(r, c, bucket);
     if (rc == 0)
-        rc = examine_settings(r, c, bucket) ?: examine_objects(r, c, bucket);
+        rc = examine_objects(r, c, bucket, at);
     container_unref(c);
     if (rc && rc != -ENOENT)
         add_unread(r, bucket.project_id, bucket.name, error_text(rc));
     return task_cancelled() ? -ECANCELED : 0;
+}
+
+WAITS static int visit_bucket(void *report, struct slice account, struct slice name)
+{
+    return examine_bucket(report, account, name, &(struct object_cursor){0});
 }
 
 static void add_unlisted(void *report, struct slice account)
@@ -322,9 +451,17 @@ WAITS static int report_buckets(struct report *r, const char *after)
     struct bucket_page page = {
         r->cloud, &r->arena,     .ends = r->ends, .bucket = visit_bucket, .unlisted = add_unlisted,
         .arg = r, .err = &r->err};
-    int rc = bucket_page_visit(&page, slice_str(after));
+    struct slice cursor = slice_str(after), account = slice_cut(&cursor, '/'), name = slice_cut(&cursor, '/');
+    struct object_cursor at = {0};
 
-    r->position = page.marker;
+    if (cursor.size && !parse_cursor(cursor, &at))
+        return -E_SYNTAX;
+    int rc = cursor.size ? examine_bucket(r, account, name, &at) : 0;
+    if (rc || r->position)
+        return rc;
+    /* A bucket pauses only when the page's time is over, so the walk ends with that bucket too. */
+    rc = bucket_page_visit(&page, slice_of(after, strlen(after) - (cursor.size ? cursor.size + 1 : 0)));
+    r->position = r->position ?: page.marker;
     return rc;
 }
 
@@ -333,8 +470,13 @@ WAITS static int report_buckets(struct report *r, const char *after)
 static const struct {
     const char *name;
     WAITS int (*run)(struct report *r, const char *after);
-} parts[] = {{"users", report_users},     {"ports", report_ports},     {"volumes", report_volumes},
-             {"servers", report_servers}, {"buckets", report_buckets}, {NULL, NULL}};
+} parts[] = {{"users", report_users},
+             {"ports", report_ports},
+             {"volumes", report_volumes},
+             {"servers", report_servers},
+             {"images", report_images},
+             {"buckets", report_buckets},
+             {NULL, NULL}};
 
 WAITS static int answer_page(struct report *r, size_t part, const char *after, json_t **ret_answer)
 {
@@ -350,8 +492,7 @@ WAITS static int answer_page(struct report *r, size_t part, const char *after, j
     const char *next = r->position ? r->part : parts[part + 1].name;
     *ret_answer = r->incomplete
                       ? NULL
-                      : json_pack("{s:O, s:O, s:I, s:o}", "findings", r->findings, "unread", r->unread,
-                                  "sampled_buckets", r->sampled, "marker",
+                      : json_pack("{s:O, s:O, s:o}", "findings", r->findings, "unread", r->unread, "marker",
                                   next ? json_sprintf("%s/%s", next, r->position ?: "") : json_null());
     return *ret_answer ? 0 : -ENOMEM;
 }
@@ -360,11 +501,14 @@ int exposure_call(struct cloud *cloud, const json_t *request, json_t **ret_answe
 {
     const char *marker = json_text_of(request, "marker"), *slash = strchr(marker, '/');
     struct slice days_text = json_slice(json_object_get(request, "unused_days"));
-    uint64_t days = UNUSED_DAYS;
+    struct slice objects_text = json_slice(json_object_get(request, "objects"));
+    uint64_t days = UNUSED_DAYS, objects = OBJECTS_PER_BUCKET;
     size_t part = 0;
 
     if (days_text.data && (!slice_u64(days_text, &days) || days == 0 || days > UNUSED_DAYS_MAX))
         return error_set(err, -E_SYNTAX, "unused_days is a number from 1 to %d", UNUSED_DAYS_MAX);
+    if (objects_text.data && (!slice_u64(objects_text, &objects) || objects == 0))
+        return error_set(err, -E_SYNTAX, "objects is a number from 1 on");
     while (marker[0] && parts[part].name &&
            !(slash && slice_is(slice_of(marker, (size_t)(slash - marker)), parts[part].name)))
         part++;
@@ -373,8 +517,12 @@ int exposure_call(struct cloud *cloud, const json_t *request, json_t **ret_answe
     int rc = proxy_call_begin(cloud, err);
     if (rc)
         return rc;
-    struct report r = {cloud, .ends = cloud_deadline(cloud, PAGE_MS),
-                       .since_s = cloud_wall_s(cloud) - (int64_t)days * DAY_S, .findings = json_array(),
+    struct report r = {cloud,
+                       .ends =
+                           cloud_deadline(cloud, timer_override_s("exposure-page", PAGE_S) * INT64_C(1000)),
+                       .objects_max = objects,
+                       .since_s = cloud_wall_s(cloud) - (int64_t)days * DAY_S,
+                       .findings = json_array(),
                        .unread = json_array()};
     arena_init(&r.arena, ARENA_MAX);
     arena_init(&r.step, ARENA_MAX);

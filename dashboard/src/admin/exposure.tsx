@@ -21,7 +21,7 @@ interface Finding extends Entry {
 interface Report {
     findings: Finding[]
     unread: (Entry & { error: string })[]
-    sampled_buckets: number
+    marker: string | null // Null: no page follows.
 }
 interface Section {
     word: Word
@@ -46,22 +46,25 @@ const SECTIONS: Record<string, Section> = {
     plain_volume: { word: 'exposure.plainVolumes' },
     plain_share: { word: 'exposure.plainShares' },
     plain_server: { word: 'exposure.plainServers' },
+    plain_memory: { word: 'exposure.plainMemory', detail: 'host' },
+    plain_image: { word: 'exposure.plainImages' },
     plain_bucket: { word: 'exposure.plainBuckets' },
     plain_objects: { word: 'exposure.plainObjects', detail: 'exposure.suchAs' },
 }
 
-async function load(signal: AbortSignal): Promise<Report> {
-    const report: Report = { findings: [], unread: [], sampled_buckets: 0 }
-    let marker: string | null = ''
-    while (marker !== null) {
-        const query = marker ? '?marker=' + encodeURIComponent(marker) : ''
-        const page: Report & { marker: string | null } = await get('cluster', '/exposure' + query, signal)
-        report.findings = report.findings.concat(page.findings)
-        report.unread = report.unread.concat(page.unread)
-        report.sampled_buckets += page.sampled_buckets
-        marker = page.marker
+// Large buckets take minutes, so the report is shown as it grows.
+async function load(signal: AbortSignal, show: (report: Report) => void): Promise<void> {
+    let report: Report = { findings: [], unread: [], marker: '' }
+    while (report.marker !== null) {
+        const query = report.marker ? '?marker=' + encodeURIComponent(report.marker) : ''
+        const page: Report = await get('cluster', '/exposure' + query, signal)
+        report = {
+            findings: report.findings.concat(page.findings),
+            unread: report.unread.concat(page.unread),
+            marker: page.marker,
+        }
+        if (!signal.aborted) show(report)
     }
-    return report
 }
 
 function Findings({ section, rows }: { section: Section; rows: Finding[] }) {
@@ -87,7 +90,7 @@ function Findings({ section, rows }: { section: Section; rows: Finding[] }) {
     )
 }
 
-function Sections({ report: { findings, unread, sampled_buckets } }: { report: Report }) {
+function Sections({ report: { findings, unread, marker } }: { report: Report }) {
     return (
         <>
             {unread.length > 0 && (
@@ -102,12 +105,11 @@ function Sections({ report: { findings, unread, sampled_buckets } }: { report: R
                     ]}
                 />
             )}
-            {!findings.length && !unread.length && <p>{t('exposure.clean')}</p>}
+            {marker === null && !findings.length && !unread.length && <p>{t('exposure.clean')}</p>}
             {Object.entries(SECTIONS).map(([kind, section]) => {
                 const rows = findings.filter(f => f.kind === kind)
                 return rows.length > 0 && <Findings key={kind} section={section} rows={rows} />
             })}
-            {sampled_buckets > 0 && <p class="about">{t('exposure.sampled', { count: sampled_buckets })}</p>}
         </>
     )
 }
@@ -119,8 +121,7 @@ export function Exposure() {
     useEffect(() => {
         const abort = new AbortController()
         setResult({})
-        load(abort.signal).then(
-            report => setResult({ report }),
+        load(abort.signal, report => setResult({ report })).catch(
             (error: unknown) => abort.signal.aborted || setResult({ error }),
         )
         return () => abort.abort()
@@ -131,7 +132,7 @@ export function Exposure() {
                 <Button action="@exposure.again" word="exposure.again" onClick={() => setRound(round + 1)} />
             </Head>
             <Trouble error={error} />
-            {!report && !error && <p role="status">{t('exposure.examining')}</p>}
+            {report?.marker !== null && !error && <p role="status">{t('exposure.examining')}</p>}
             {report && <Sections report={report} />}
         </>
     )

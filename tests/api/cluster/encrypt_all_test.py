@@ -47,15 +47,16 @@ class Lab:
         self.upload('old-parts', content('old parts'))
         self.s3.put_object(Bucket='files', Key='old-empty', Body=b'')
         self.begun = self.s3.create_multipart_upload(Bucket='files', Key='begun')['UploadId']
+        self.early = self.s3.upload_part(Bucket='files', Key='begun', UploadId=self.begun, PartNumber=1, Body=b'x')
         cloud.add_target(far, safe)
         cloud.run('protect', 'start', 'far', '--project', 'demo')
         cloud.run('protect', 'stop', '--project', 'demo')
         self.point, = answer(self.nova, 'backup', 'list', '--source', 'files', '--as-of', 'newest')
         self.old = self.volumes.filled(content('old volume'), name='old')
 
-    def upload(self, key, data, upload=None):
+    def upload(self, key, data):
         where = {'Bucket': 'files', 'Key': key}
-        where['UploadId'] = upload or self.s3.create_multipart_upload(**where)['UploadId']
+        where['UploadId'] = self.s3.create_multipart_upload(**where)['UploadId']
         part = self.s3.upload_part(**where, PartNumber=1, Body=data)
         self.s3.complete_multipart_upload(**where, MultipartUpload={'Parts': [{'PartNumber': 1, 'ETag': part['ETag']}]})
 
@@ -92,7 +93,10 @@ class Lab:
         self.check_object('parts', content('parts'))
         self.s3.copy_object(Bucket='files', Key='copy', CopySource='files/old')
         self.check_object('copy', content('old object'))
-        fails('InvalidRequest', self.upload, 'begun', b'late', self.begun)
+        where = {'Bucket': 'files', 'Key': 'begun', 'UploadId': self.begun}
+        fails('InvalidRequest', self.s3.upload_part, **where, PartNumber=2, Body=content('late part'))
+        fails('InvalidRequest', self.s3.complete_multipart_upload, **where,
+              MultipartUpload={'Parts': [{'PartNumber': 1, 'ETag': self.early['ETag']}]})
         self.secrets += map(marker, ('inline', 'blob', 'parts'))
 
     def test_swift(self):
@@ -213,6 +217,7 @@ class Lab:
         method = {'name': 'glance-download', 'glance_image_id': image, 'glance_region': 'RegionOne'}
         other.ok(202, 'POST', copy + '/import', {'method': method})
         until('no import', lambda: other.ok(200, 'GET', copy)['status'] == 'active')
+        check('upload' not in self.plain('plain_image') and self.plain('plain_image'))
 
     def test_drives(self):
         """the drives have nothing in the clear that was written under the setting"""

@@ -3,7 +3,9 @@
 import csv
 import io
 import json
+import os
 import time
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 from pathlib import Path
 
@@ -19,6 +21,7 @@ from testkit.s3_client import client, clients, fails
 from testkit.server_lab import ServerLab, missing
 
 PASSWORD = 'a long password'
+os.environ['RINGSTACK_TIMERS'] = 'exposure-page=0'   # Every step ends a page.
 report = Report()
 
 
@@ -29,6 +32,7 @@ class Lab:
 
     def found(self, kind, member='detail'):
         findings = json.loads(self.cloud.run('exposure', '--json'))['findings']
+        check(len({json.dumps(f) for f in findings}) == len(findings), findings)
         return {f['name']: f[member] for f in findings if f['kind'] == kind}
 
     def keystone(self, method, path, body=None, token=None):
@@ -73,6 +77,29 @@ class Lab:
         check(self.found('website') == {'acl': 'S3', 'swift': 'Swift'})
         check(set(self.found('plain_bucket')) == {*ways, 'front'})
 
+    def test_objects(self):
+        """every object and version is examined, or the report says that it is incomplete"""
+        owner, s3, public = self.world.owner, self.world.owner.boto, {'x-amz-acl': 'public-read'}
+        for name in 'many', 'versions':
+            ok(owner.s3('PUT', '/' + name))
+        with ThreadPoolExecutor(4) as pool:
+            list(pool.map(lambda i: s3.put_object(Bucket='many', Key=f'a/{i}', Body=b''), range(1001)))
+        ok(owner.s3('PUT', '/many/a', b'', public))
+        ok(owner.s3('PUT', '/many/z', b'plain', public))
+        s3.put_bucket_versioning(Bucket='versions', VersioningConfiguration={'Status': 'Enabled'})
+        old = ok(owner.s3('PUT', '/versions/k', b'plain', public))[1]['x-amz-version-id']
+        rule = {'Rules': [{'ApplyServerSideEncryptionByDefault': {'SSEAlgorithm': 'AES256'}}]}
+        for name in 'many', 'versions':
+            s3.put_bucket_encryption(Bucket=name, ServerSideEncryptionConfiguration=rule)
+        s3.put_object(Bucket='versions', Key='k', Body=b'secret')
+        ok(self.world.anonymous.s3('GET', '/versions/k?versionId=' + old))
+        check(self.found('public_objects') == {'object': 'open', 'many': 'a', 'versions': f'k (version {old})'})
+        check(self.found('plain_objects') == {'many': 'z', 'versions': f'k (version {old})'})
+        unread = json.loads(self.cloud.run('exposure', '--objects', '1002', '--json', status=1))['unread']
+        check([entry['name'] for entry in unread] == ['many'], unread)
+        s3.delete_object(Bucket='many', Key='z')
+        check('incomplete' not in self.cloud.run('exposure', '--objects', '1002'))
+
     def test_admins(self):
         """admins are found by every kind of grant, unless a password alone is refused"""
         self.user('direct', 'admin')
@@ -81,11 +108,12 @@ class Lab:
         self.user('waived', 'admin', options={'multi_factor_auth_rules': [['password', 'totp'], ['password']]})
         self.user('disabled', 'admin', enabled=False)
         self.user('member', 'member')
+        self.user('reseller', 'ResellerAdmin')
         group = self.keystone('POST', '/groups', {'group': {'name': 'admins'}})['group']['id']
         self.keystone('PUT', f'/groups/{group}/users/{self.user("by group")}')
         self.grant('admin', f'/OS-INHERIT/domains/default/groups/{group}', '/inherited_to_projects')
         admins = set(self.found('admin_without_factor'))
-        check(admins == {'admin', 'direct', 'of system', 'waived', 'by group'}, admins)
+        check(admins == {'admin', 'direct', 'of system', 'waived', 'by group', 'reseller'}, admins)
 
     def test_last_use(self):
         """users, application credentials and EC2 credentials show their last use, which goes with them"""
@@ -166,6 +194,10 @@ class Lab:
         port = self.network('port', network_id=lab.network, security_groups=[group])
         lab.reach(lab.create(name='shop', networks=[{'port': port['id']}]), 'ACTIVE')
         check(not self.found('open_port') and set(self.found('plain_server')) == {'shop'})
+        check(set(self.found('plain_image')) == {'small'} and not self.found('plain_memory'))
+        lab.act(lab.made[-1], 'suspend', 'SUSPENDED')
+        check(set(self.found('plain_memory')) == {'shop'})
+        lab.act(lab.made[-1], 'resume', 'ACTIVE')
         floating = self.network('floatingip', floating_network_id=self.outside, port_id=port['id'])
         address, path = floating['floating_ip_address'], 'floatingips/' + floating['id']
 
@@ -229,6 +261,7 @@ class Lab:
         text = self.cloud.run('exposure')
         check('Public buckets: 3' in text and 'incomplete' not in text, text)
         check('unused_days' in self.cloud.run('exposure', '--unused-days', '0', status=1))
+        check('objects' in self.cloud.run('exposure', '--objects', 'all', status=1))
 
     def test_unread(self):
         """what cannot be read makes the report incomplete, and hides nothing else"""
