@@ -5,16 +5,17 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from testkit import guest_vm
+from testkit import guest_vm, images
 from testkit.cases import require
 from testkit.cinder_lab import allocated
-from testkit.cloud import PROGRAM, Client, Report, check, payload, until
+from testkit.cloud import PROGRAM, Client, Report, check, md5, payload, until
 from testkit.fake_s3 import KEYS, FakeS3
 from testkit.full_hosts import enclose, form, settle
 from testkit.keystone import request
 from testkit.network_lab import BASE, Switch
 from testkit.recovery import answer, command
 from testkit.server_lab import ServerLab, missing
+from testkit.server_shell import Shell
 from testkit.targets import add_target
 
 MIB = 1 << 20
@@ -30,6 +31,10 @@ report = Report()
 
 def run(host, *args):
     return subprocess.check_output([*host.inside, PROGRAM, *args, '--data', host.data], text=True, timeout=120)
+
+
+def findings_of(host):
+    return json.loads(run(host, 'exposure', '--json'))['findings']
 
 
 def on_drives(needle):
@@ -73,6 +78,7 @@ with Switch() as site:
     contents = guest_vm.small_image() + b'plain-in-the-image'.ljust(MIB) + payload(1, 96 * MIB)
     Path(site.dir, 'large').write_bytes(contents)
     large = lab.new_image('large', site.dir + '/large', os_shutdown_timeout='0')
+    linux_image = lab.new_image('linux', images.path('guest.qcow2'), disk_format='qcow2')
     Path(site.dir, 'writer').write_bytes((WRITER.ljust(510, b'\0') + b'\x55\xaa').ljust(MIB, b'\0'))
     lab.image, lab.network = lab.new_image('writer', site.dir + '/writer', os_shutdown_timeout='0'), None
     with report.test('another proxy obeys the setting at once'):
@@ -105,6 +111,18 @@ with Switch() as site:
         check(SECRET not in root_bytes(writer))
         command(lab.api, 'backup', 'restore', point['id'], '--in-place')
         check(root_bytes(writer) == written)
+    with report.test('Linux boots from its encrypted disk, and reads after a power cut what it wrote'):
+        lab.new_flavor('linux')
+        linux = lab.create(imageRef=linux_image, flavorRef='linux', networks='none')
+        lab.reach(linux, 'ACTIVE')
+        lab.says(linux, 'login:')
+        with Shell(lab, linux) as shell:
+            shell('yes K3 | tr -d "\\n" | head -c 2097152 >/secret')
+            first_boot = shell.boot_id()
+        lab.act(linux, 'reboot', 'ACTIVE', {'type': 'HARD'})
+        lab.says(linux, 'login:')
+        with Shell(lab, linux) as shell:
+            check(shell.boot_id() != first_boot and md5(b'K3' * MIB) in shell('md5sum /secret'))
     with report.test('a node is killed while a disk is half copied'):
         server, victim = copying_server()
         victim.process.kill()
@@ -114,14 +132,13 @@ with Switch() as site:
         check(root_bytes(server) == contents)
     with report.test('the drives have nothing of the guest in the clear, and the report lists no server'):
         check(on_drives(b'plain-in-the-image') and on_drives(b'plain-object') and not on_drives(SECRET))
-        kinds = [f['kind'] for f in json.loads(run(hosts[2], 'exposure', '--json'))['findings']]
+        kinds = [f['kind'] for f in findings_of(hosts[2])]
         check('plain_server' not in kinds and kinds.count('plain_volume') == 5, kinds)
     with report.test('a report of several pages lists each bucket once'):
         run(hosts[0], 'encryption', 'off', '--project', 'admin')
         names = [f'b{i}' for i in range(510)]
         with ThreadPoolExecutor(8) as pool:
             list(pool.map(put, names))
-        findings = json.loads(run(hosts[2], 'exposure', '--json'))['findings']
-        listed = [f['name'] for f in findings if f['kind'] == 'plain_bucket']
+        listed = [f['name'] for f in findings_of(hosts[2]) if f['kind'] == 'plain_bucket']
         check(sorted(listed) == sorted([*names, 'files', 'volumebackups']))
 report.exit()
