@@ -120,6 +120,12 @@ with tempfile.TemporaryDirectory(prefix='ringstack-test-') as top, contextlib.Ex
         with ending(names[-1]):
             identity('DELETE', '/users/' + bob.user)
         check(opens(name, second) and opens(shown(admin, attachment), second))
+    with report.test("a member's name does not work while the project is disabled"):
+        with ending(name):
+            identity('PATCH', '/projects/' + home, {'project': {'enabled': False}})
+        identity('PATCH', '/projects/' + home, {'project': {'enabled': True}})
+        ann = Api(first, 'ann', 'a long password', 'home')
+        check(opens(name, second))
     with report.test("an admin's reset ends a name"), ending(name):
         admin.action(path, 'os-reset_status', {'status': 'available', 'attach_status': 'detached'})
     with report.test('the actions of a volume end its names'):
