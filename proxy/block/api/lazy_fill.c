@@ -42,7 +42,9 @@ static void set_progress(Rs__CinderLazyRestore *lazy, void *arg)
 {
     const struct fill *f = arg;
 
-    lazy->done_bytes = f->part * BACKUP_PART;
+    /* An attempt begins again at the first damaged part, and what earlier ones stored behind that part stays. */
+    if (lazy->done_bytes < f->part * BACKUP_PART)
+        lazy->done_bytes = f->part * BACKUP_PART;
     lazy->fail_reason = f->damage.code ? "some blocks are damaged; the others are still being restored" : "";
     lazy->no_room = lazy->damaged = false;
 }
