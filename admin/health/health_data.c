@@ -42,6 +42,19 @@ static uint32_t repair_grace_s(const struct judging *j)
     return is_rebalancing(j) ? REBALANCE_GRACE_S : REPAIR_GRACE_S;
 }
 
+bool health_drives_serve(const struct judging *j)
+{
+    const struct blob_directory *directory = &j->cloud->directory;
+
+    for (uint32_t i = 0; i < j->plan->device_count; i++)
+        if (!j->plan->devices[i].left && !directory->device_up(directory->ctx, j->plan->devices[i].id))
+            return false;
+    return true;
+}
+
+/* A ring names a drive that was replaced or removed until its data is rebuilt. Nobody can bring that drive back. */
+#define AWAIT_REBUILD                                                                                        \
+    "wait for the rebuild; 'ringstack ring status' shows its progress, and pending changes that delay it"
 #define POLICY_PARTITIONS "policy %s: %u of %u data and metadata partitions "
 
 static void check_policy(const struct judging *j, const struct policy *policy)
@@ -49,6 +62,7 @@ static void check_policy(const struct judging *j, const struct policy *policy)
     const struct ring *objects = j->cloud->rings->object[policy->index];
     const struct ring *index = cloud_index_ring(j->cloud, policy_row_replicas(policy));
     struct ring_drives drives = cloud_ring_drives(j->cloud);
+    bool all_up = health_drives_serve(j);
     char cause[SURVEY_CAUSE_MAX];
 
     if (!objects || !index || policy->removed)
@@ -56,22 +70,26 @@ static void check_policy(const struct judging *j, const struct policy *policy)
     struct ring_tolerance t = policy_tolerance(j->cloud, policy, &drives);
     uint32_t partitions = policy_partitions(j->cloud, policy);
     if (t.unavailable)
-        found(
-            j, CHECK_DATA_UNAVAILABLE, HEALTH_ERROR, subject_named(KIND_POLICY, "%s", policy->name),
-            "bring back the nodes and drives that are down; if they are lost for good, replace them and run "
-            "'ringstack repair recover'",
-            POLICY_PARTITIONS "have too few drives in service to be read", policy->name, t.unavailable,
-            partitions);
+        found(j, CHECK_DATA_UNAVAILABLE, HEALTH_ERROR, subject_named(KIND_POLICY, "%s", policy->name),
+              all_up ? "the drives that had them have left the cluster: run 'ringstack repair recover'"
+                     : "bring back the nodes and drives that are down; if they are lost for good, replace "
+                       "them and run "
+                       "'ringstack repair recover'",
+              POLICY_PARTITIONS "have too few drives in service to be read", policy->name, t.unavailable,
+              partitions);
     else if (t.endangered)
         found(j, CHECK_DATA_ENDANGERED, HEALTH_WARN, subject_named(KIND_POLICY, "%s", policy->name),
-              "bring back or replace what is down, and stop no other node",
+              all_up ? "stop no node, and " AWAIT_REBUILD
+                     : "bring back or replace what is down, and stop no other node",
               POLICY_PARTITIONS "become unreadable if one more drive fails", policy->name, t.endangered,
               partitions);
     if (t.degraded)
         found(j, CHECK_DATA_DEGRADED, HEALTH_WARN, subject_named(KIND_POLICY, "%s", policy->name),
-              "bring back or replace what is down; 'ringstack ring status' shows a rebuild's progress",
-              POLICY_PARTITIONS "have a replica on a drive that is down", policy->name, t.degraded,
-              partitions);
+              all_up
+                  ? AWAIT_REBUILD
+                  : "bring back or replace what is down; 'ringstack ring status' shows a rebuild's progress",
+              POLICY_PARTITIONS "have a replica on a drive that %s", policy->name, t.degraded, partitions,
+              all_up ? "has left the cluster" : "is down");
     else if (cluster_survey_warns(j->cloud, policy, cause))
         found_routine(
             j, CHECK_DATA_DEGRADED, repair_grace_s(j), subject_named(KIND_POLICY, "%s", policy->name),
@@ -252,6 +270,7 @@ static void check_repair(const struct judging *j)
 {
     const json_t *status = j->facts->repair, *node;
     int64_t degraded = 0, endangered = 0, unreadable = 0;
+    bool all_up = health_drives_serve(j);
     size_t i;
 
     json_array_foreach(json_object_get(status, "nodes"), i, node) {
@@ -263,7 +282,8 @@ static void check_repair(const struct judging *j)
     }
     if (unreadable)
         found(j, CHECK_DATA_UNAVAILABLE, HEALTH_ERROR, SUBJECT_CLUSTER,
-              "bring back what is down; 'ringstack repair lost' lists what is affected",
+              all_up ? "'ringstack repair lost' lists what is affected"
+                     : "bring back what is down; 'ringstack repair lost' lists what is affected",
               "%lld blobs have too few fragments in service to be read", (long long)unreadable);
     if (endangered)
         found_routine(j, CHECK_DATA_ENDANGERED, ENDANGERED_GRACE_S, SUBJECT_CLUSTER,
@@ -271,7 +291,8 @@ static void check_repair(const struct judging *j)
                       "%lld blobs have no redundancy left", (long long)endangered);
     if (degraded)
         found_routine(j, CHECK_DATA_DEGRADED, repair_grace_s(j), SUBJECT_CLUSTER,
-                      "bring back what is down; 'ringstack repair status' shows the progress",
+                      all_up ? HEALTH_AWAIT_REPAIR
+                             : "bring back what is down; 'ringstack repair status' shows the progress",
                       "%lld blobs have a fragment missing or out of place", (long long)degraded);
     if (json_is_true(json_object_get(json_object_get(status, "repair"), "paused")))
         found(j, CHECK_REPAIR_PAUSED, HEALTH_WARN, SUBJECT_CLUSTER, "ringstack repair resume",
@@ -287,8 +308,10 @@ static void check_rebuild(const struct judging *j)
         if (json_array_size(json_object_get(ring, "held_back")))
             found(j, CHECK_REBUILD_HELD_BACK, HEALTH_WARN,
                   subject_named(KIND_RING, "%s", json_text_of(ring, "name")),
-                  "bring back or replace what is down", "ring %s is not being rebuilt: %s",
-                  json_string_value(json_object_get(ring, "name")),
+                  health_drives_serve(j) ? "every drive is in service; 'ringstack cluster rebuild' shows "
+                                           "which drives the ring still waits for"
+                                         : "bring back or replace what is down",
+                  "ring %s is not being rebuilt: %s", json_string_value(json_object_get(ring, "name")),
                   json_string_value(json_object_get(ring, "why")));
     }
     if (json_array_size(json_object_get(j->facts->rebuild, "maintenance")))

@@ -26,7 +26,6 @@ void health_check_gc(const struct judging *j)
     const struct cloud_device *worst = NULL;
     uint64_t worst_backlog = 0;
     uint32_t kinds = 0, drives = 0;
-    bool all_up = true;
     char names[KINDS_TEXT_MAX], name[DRIVE_NAME_MAX];
 
     for (uint32_t i = 0; i < cloud->plan->device_count; i++) {
@@ -36,7 +35,6 @@ void health_check_gc(const struct judging *j)
         uint64_t backlog = here ? here->gc_backlog : cloud->detector->room[i].gc_backlog;
         bool up = !d->left && cloud->directory.device_up(cloud->directory.ctx, d->id);
 
-        all_up = all_up && (up || d->left);
         if (!up || !growing)
             continue;
         drives++;
@@ -50,7 +48,7 @@ void health_check_gc(const struct judging *j)
         return;
     name_kinds(kinds, names);
     found(j, CHECK_GC_BACKLOG_GROWING, HEALTH_WARN, SUBJECT_CLUSTER,
-          all_up
+          health_drives_serve(j)
               ? "look for a slow drive or an overloaded node in 'ringstack cluster status'; else overwrite "
                 "and delete less, or add drives"
               : "bring back or replace the drives that are out of service",

@@ -25,7 +25,10 @@ void found_routine(const struct judging *j, enum health_check check, uint32_t gr
 /* The subject passes the check, but so narrowly that an open alert about it must not clear yet. */
 void found_near(const struct judging *j, enum health_check check, struct health_subject subject);
 
+#define HEALTH_AWAIT_REPAIR "wait for repair; 'ringstack repair status' shows the progress"
+
 /* health_data.c */
+bool health_drives_serve(const struct judging *j); /* All that have not left the cluster. */
 void health_check_policies(const struct judging *j);
 void health_check_upkeep(const struct judging *j); /* Failed requests, repair, rebuild and drive classes. */
 void health_check_scrub(const struct judging *j);

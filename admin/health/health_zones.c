@@ -117,8 +117,8 @@ static bool check_zone(const struct judging *j, const Rs__ClusterNode *zone, uin
 
 /* --- Two rooms. --- */
 
-/* By the drives as they are, and by what is stored on them. NULL: the loss of either room is tolerated now. */
-static const char *find_obstacle(const struct judging *j, char why[CAUSE_MAX])
+/* NULL: all that a room's loss needs is up. */
+static const char *find_outage(const struct judging *j, char why[CAUSE_MAX])
 {
     const json_t *hosts = json_object_get(j->facts->hosts, "hosts");
 
@@ -140,6 +140,16 @@ static const char *find_obstacle(const struct judging *j, char why[CAUSE_MAX])
     }
     if (!j->cloud->rooms->members_answer)
         return "the control store, or one of its members, does not answer";
+    return NULL;
+}
+
+/* By the drives as they are, and by what is stored on them. NULL: the loss of either room is tolerated now. */
+static const char *find_obstacle(const struct judging *j, char why[CAUSE_MAX])
+{
+    const char *outage = find_outage(j, why);
+
+    if (outage)
+        return outage;
     if (!j->cloud->rooms->united)
         return "the witness has not yet found both rooms and all members of the control store in order";
     for (const struct policy *p = j->plan->policies; p < j->plan->policies + j->plan->policy_count; p++) {
@@ -149,7 +159,8 @@ static const char *find_obstacle(const struct judging *j, char why[CAUSE_MAX])
         if (p->removed || is_exposed(j, p) || (stored.verified && stored.most[RING_ZONE]))
             continue;
         if (stored.ring.domains[RING_ZONE] == 0)
-            return "a drive is out of service";
+            return health_drives_serve(j) ? "a drive has left, and its data is not rebuilt yet"
+                                          : "a drive is out of service";
         if (named_mutant("room-caught-up-early"))
             continue;
         snprintf(why, CAUSE_MAX,
@@ -159,6 +170,13 @@ static const char *find_obstacle(const struct judging *j, char why[CAUSE_MAX])
         return why;
     }
     return NULL;
+}
+
+static bool is_all_up(const struct judging *j)
+{
+    char why[CAUSE_MAX];
+
+    return health_drives_serve(j) && !find_outage(j, why);
 }
 
 static void check_rooms(const struct judging *j, bool is_any_needed)
@@ -180,10 +198,10 @@ static void check_rooms(const struct judging *j, bool is_any_needed)
               "this node hears no drive of one room, and the witness has not given that room up, so writes "
               "wait");
     else if (obstacle)
-        found_routine(
-            j, CHECK_ZONE_NEEDED, CATCH_UP_GRACE_S, SUBJECT_CLUSTER,
-            "bring back what is down, and wait for repair; 'ringstack repair status' shows the progress",
-            "the loss of a room is not tolerated now: %s", obstacle);
+        found_routine(j, CHECK_ZONE_NEEDED, CATCH_UP_GRACE_S, SUBJECT_CLUSTER,
+                      is_all_up(j) ? HEALTH_AWAIT_REPAIR
+                                   : "bring back what is down, and " HEALTH_AWAIT_REPAIR,
+                      "the loss of a room is not tolerated now: %s", obstacle);
     else if (!is_any_needed)
         j->report->room_loss = ROOM_LOSS_TOLERATED;
 }

@@ -335,6 +335,24 @@ static void data__by_the_drives_in_service(struct cloud_model *m)
     quiet(m);
 }
 
+static void data__advice_fits_when_every_drive_serves(struct cloud_model *m)
+{
+    const char *blobs = "{'nodes': [{'blobs_degraded': 2}]}";
+
+    judge(m, FACTS(.repair = model_json(blobs)), "data_degraded WARN", "\"wait for repair");
+    judge(m, FACTS(.rebuild = model_json("{'rings': [{'name': 'r', 'held_back': [1], 'why': 'no room'}]}")),
+          "rebuild_held_back WARN", "every drive is in service");
+    m->cloud.detector->up[5] = false;
+    expect(m, "data_endangered WARN, data_degraded WARN, drive_down WARN",
+           "bring back or replace what is down");
+    judge(m, FACTS(.repair = model_json(blobs)), "data_endangered WARN, data_degraded WARN, drive_down WARN",
+          "bring back what is down");
+    m->plan.devices[5].left = true;
+    expect(m, "data_endangered WARN, data_degraded WARN", "on a drive that has left the cluster");
+    expect(m, "data_endangered WARN, data_degraded WARN", "\"wait for the rebuild");
+    expect(m, "data_endangered WARN, data_degraded WARN", "stop no node, and wait for the rebuild");
+}
+
 static void data__by_the_counts_of_repair(struct cloud_model *m)
 {
     quiet_with(m, FACTS(.repair = model_json("{'nodes': [{'blobs_degraded': 0}, {'error': 'timed out'}]}")));
@@ -837,6 +855,7 @@ int main(void)
         ON_THREE_MACHINES(replication_behind),
         ON_THREE_MACHINES(servers_stranded_and_failover_capacity),
         ON_THREE_MACHINES(data__by_the_drives_in_service),
+        ON_THREE_MACHINES(data__advice_fits_when_every_drive_serves),
         ON_THREE_MACHINES(data__by_the_counts_of_repair),
         ON_THREE_MACHINES(data__by_the_survey_of_what_is_stored),
         CLOUD_MODEL_TEST(single_copy, "aabbcc"),
