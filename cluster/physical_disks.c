@@ -3,6 +3,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <glob.h>
 #include <limits.h>
 #include <stdio.h>
@@ -78,9 +79,28 @@ static void read_model(const char *directory, struct physical_disk *disk)
     physical_disk_copy_text(disk->model, both, strlen(both));
 }
 
-static struct physical_disk describe_disk(const char *directory)
+static struct scsi_host describe_host(const char *sysfs, const char *directory)
 {
-    struct physical_disk disk = {.ata = false};
+    char link[PATH_MAX], path[PATH_MAX], driver[DISK_TEXT_MAX], *end;
+
+    if (!join(link, directory, "device") || !realpath(link, path))
+        return (struct scsi_host){0};
+    const char *address = strrchr(path, '/') + 1; /* "host:channel:target:lun" */
+    struct scsi_host host = {.known = true, .number = (uint32_t)strtoul(address, &end, 10)};
+    if (end == address || *end != ':')
+        return (struct scsi_host){0};
+    snprintf(path, sizeof path, "%s/class/scsi_host/host%u", sysfs, host.number);
+    read_text(path, "proc_name", 0, driver);
+    if (fnmatch("@(hpsa|smartpqi)", driver, FNM_EXTMATCH) == 0)
+        host.raid = RAID_CCISS;
+    else if (fnmatch("@(megaraid*|mpi3mr|aacraid|arcmsr|3w-*|sssraid|hptiop)", driver, FNM_EXTMATCH) == 0)
+        host.raid = RAID_OTHER;
+    return host;
+}
+
+static struct physical_disk describe_disk(const char *sysfs, const char *directory)
+{
+    struct physical_disk disk = {.host = describe_host(sysfs, directory)};
     char device[PATH_MAX];
 
     join(device, "/dev", strrchr(directory, '/') + 1);
@@ -99,9 +119,10 @@ static struct physical_disk describe_disk(const char *directory)
 }
 
 /* Several partitions may lead to one disk. They are told by its name, since USB enclosures may share a serial number. */
-static void add_disk(struct physical_disks *found, const char *directory)
+static void add_disk(const struct walk *walk, const char *directory)
 {
-    struct physical_disk disk = describe_disk(directory);
+    struct physical_disks *found = walk->found;
+    struct physical_disk disk = describe_disk(walk->sysfs, directory);
 
     for (uint32_t i = 0; i < found->count; i++)
         if (strcmp(found->disk[i].device, disk.device) == 0)
@@ -185,7 +206,7 @@ static void walk_block(struct walk *walk, const char *directory, const char *nam
     if (join(link, path, "slaves") && walk_listed(walk, link, layer))
         return;
     if (!walk_backing_file(walk, path, layer))
-        add_disk(walk->found, path);
+        add_disk(walk, path);
 }
 
 static int compare_disks(const void *a, const void *b)
@@ -221,7 +242,7 @@ bool physical_disk_find(const char *sysfs, const char *id, struct physical_disk 
         if (read_file(path, "hidden", &hidden, 1) &&
             hidden == '1') /* A path to an NVMe disk, without a name in /dev. */
             continue;
-        struct physical_disk disk = describe_disk(path);
+        struct physical_disk disk = describe_disk(sysfs, path);
         found = strcmp(disk.id, id) == 0;
         if (found)
             *ret = disk;

@@ -10,12 +10,20 @@
 
 enum { PHYSICAL_DISKS_MAX = 64 /* Behind one folder. Further ones are left out. */, DISK_TEXT_MAX = 72 };
 
+/* RAID controllers, by how smartctl reaches the disks behind them. */
+enum raid_kind { RAID_NONE, RAID_CCISS, RAID_OTHER };
+
 /* The texts are printable ASCII; "": not known. */
 struct physical_disk {
     char device[DISK_TEXT_MAX]; /* "/dev/sdc". The next boot may give the disk another name. */
     char model[DISK_TEXT_MAX], serial[DISK_TEXT_MAX];
     char id[DISK_TEXT_MAX]; /* Recognises the disk under any name: its serial number, or else its WWID. */
     bool ata;
+    struct scsi_host {
+        bool known;
+        uint32_t number;
+        enum raid_kind raid; /* By its driver. A RAID controller may also pass plain disks through. */
+    } host;
 };
 
 /* Sorted by name; none if the folder is not on block devices. */

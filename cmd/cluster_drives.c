@@ -103,7 +103,8 @@ int cluster_run_fail_drive(int argc, char **argv)
 int cluster_run_clear_errors(int argc, char **argv)
 {
     struct client c = { .command = { "ringstack cluster clear-errors", "Forget the errors and bad sectors that a drive of this node has had so far, as after "
-                                     "changing a cable. Health warns again of new ones.", "ID", 1, 1, NULL } };
+                                     "changing a cable. Health warns again of new ones. This also ends the warning "
+                                     "that the disks behind the drive's RAID controller are not watched.", "ID", 1, 1, NULL } };
     json_int_t    id = 0;
     int           status = parse_drive(&c, argc, argv, &id);
 

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "admin/health/drive_reports.h"
-#include "admin/health/smartctl.h"
+#include "admin/health/raid_survey.h"
 #include "admin/json_record.h"
 #include "admin/node_ask.h"
 #include "admin/services.h"
@@ -39,6 +39,7 @@ struct drive_monitor {
     struct smartctl smartctl;
     int64_t smart_every_s;
     bool following, storing;
+    bool members_due; /* A logical disk was read since its controller's members were. */
 };
 
 static struct slice make_key(uint16_t id, char key[KEY_MAX])
@@ -169,6 +170,7 @@ WAITS static int locate_idle_disks(struct cloud *cloud, struct drive_report *rep
         if (is_sibling)
             continue;
         report->disks[i].is.ata = search->disks.disk[i].ata;
+        report->disks[i].is.host = search->disks.disk[i].host;
         memcpy(report->disks[i].is.device, search->disks.disk[i].device, DISK_TEXT_MAX);
     }
     return rc;
@@ -303,6 +305,7 @@ static void share_reading(struct drive_monitor *monitor, const struct physical_d
             if (disk->absent || strcmp(disk->is.device, of->device) != 0 || strcmp(disk->is.id, of->id) != 0)
                 continue;
             drive_report_take_smart(disk, reading);
+            monitor->members_due |= disk->raid != RAID_NONE;
             if (disk->silent_runs >= DISK_SILENT_RUNS_WARN)
                 attention_raise(ATTENTION_SMART, disk->is.device, disk->is.serial);
             else
@@ -316,17 +319,37 @@ static void share_reading(struct drive_monitor *monitor, const struct physical_d
 
 WAITS static int read_smart(struct drive_monitor *monitor, struct physical_disk disk)
 {
-    struct cloud *cloud = monitor->cloud;
     struct smart_reading reading = {.status.known = false};
-    int64_t timeout_s =
-        monitor->smart_every_s < SMART_TIMEOUT_S ? monitor->smart_every_s + 2 : SMART_TIMEOUT_S;
-    int rc = smartctl_read(&monitor->smartctl, cloud->env, &disk, cloud_deadline(cloud, timeout_s * 1000),
-                           &reading);
+    struct smart_address address = {.type = "auto"};
 
+    memcpy(address.device, disk.device, sizeof address.device);
+    if (disk.ata) /* Detecting the type can wake the disk. */
+        strcpy(address.type, "sat");
+    int rc = smartctl_read(&monitor->smartctl, &address, &reading);
     if (rc && rc != -ENOENT && rc != -ECANCELED)
         log_warn("device.smart_unread", "disk=\"%s\" code=%s", disk.device, error_name(rc));
     reading.unreachable |= rc == -ETIMEDOUT || rc == -EBUSY;
     share_reading(monitor, &disk, &reading);
+    return rc;
+}
+
+/* Drives share controllers, so one survey serves all. */
+WAITS static int read_members(struct drive_monitor *monitor)
+{
+    struct raid_survey *survey = raid_survey_new();
+    int rc = survey ? 0 : -ENOMEM;
+
+    for (struct own_drive *own = monitor->drives; rc == 0 && own; own = own->next)
+        if (find_planned(monitor->cloud, own->id))
+            raid_survey_add_drive(survey, &own->report);
+    if (rc == 0)
+        rc = raid_survey_run(survey, &monitor->smartctl);
+    for (struct own_drive *own = monitor->drives; rc == 0 && own; own = own->next) {
+        rc = raid_survey_update_drive(survey, &own->report);
+        own->changed = true;
+    }
+    raid_survey_free(survey);
+    monitor->members_due = rc != 0;
     return rc;
 }
 
@@ -342,7 +365,7 @@ WAITS static int read_due_disks(void *arg)
             if (!own->report.disks[i].absent && read_smart(monitor, own->report.disks[i].is) == -ECANCELED)
                 return -ECANCELED;
     }
-    return 0;
+    return monitor->members_due ? read_members(monitor) : 0;
 }
 
 /* --- The monitor. --- */
@@ -385,6 +408,9 @@ int drive_monitor_start(struct cloud *cloud)
         return -ENOMEM;
     monitor->cloud = cloud;
     monitor->smart_every_s = timer_override_s("smart", SMART_EVERY_S);
+    monitor->smartctl.env = cloud->env;
+    monitor->smartctl.timeout_s =
+        monitor->smart_every_s < SMART_TIMEOUT_S ? monitor->smart_every_s + 2 : SMART_TIMEOUT_S;
     cloud->services->drive_monitor = monitor;
     int rc = cloud_job(cloud, &monitor->count_job, "drive.reports", update_reports, monitor, COUNT_EVERY_MS,
                        RUN_AT_ONCE);

@@ -110,11 +110,24 @@ const char *drive_name(struct cloud *cloud, const struct cloud_device *drive,
     return name;
 }
 
+void raid_member_name(struct cloud *cloud, const struct cloud_device *drive,
+                      const struct reported_disk *member, char name[DRIVE_NAME_MAX])
+{
+    const char *machine = machine_name(cloud, drive->node);
+    char disk[DISK_NAME_MAX];
+
+    snprintf(name, DRIVE_NAME_MAX,
+             "a disk (%s) on the RAID controller of drive %u (%.200s on node %u%s%.64s)",
+             name_disk(cloud, drive, member, disk), drive->id, drive->path, drive->node,
+             machine ? ", machine " : "", machine ? machine : "");
+}
+
 /* --- Status and metrics. --- */
 
 static const char *smart_word(const struct reported_disk *disk)
 {
-    if (!disk->smart.known)
+    /* A logical disk passes whatever its members say. */
+    if (!disk->smart.known || (disk->raid != RAID_NONE && !disk->smart.failing[0]))
         return "unknown";
     if (disk->smart.failing[0])
         return "failing";

@@ -24,6 +24,9 @@ const struct drive_report *drive_reports_get(const struct cloud *cloud, uint16_t
  * the first few. Returns 'name'. */
 const char *drive_name(struct cloud *cloud, const struct cloud_device *drive,
                        const struct reported_disk *disk, char name[DRIVE_NAME_MAX]);
+/* "a disk (/dev/bus/0 -d megaraid,4, MODEL, serial NUMBER) on the RAID controller of drive 3 (/srv/drive0 on ...)" */
+void raid_member_name(struct cloud *cloud, const struct cloud_device *drive,
+                      const struct reported_disk *member, char name[DRIVE_NAME_MAX]);
 /* Adds the machine, the disks and the errors to a drive's entry of `cluster status`. */
 void drive_reports_describe(struct cloud *cloud, const struct cloud_device *drive, json_t *entry);
 void drive_reports_metrics(struct cloud *cloud, struct text *text);

@@ -28,6 +28,7 @@ enum health_level { HEALTH_OK, HEALTH_WARN, HEALTH_ERROR }; /* Also exit statuse
     X(CHECK_DRIVE_ERRORS, "drive_errors") \
     X(CHECK_DRIVE_FAILING, "drive_failing") \
     X(CHECK_DRIVE_WORN, "drive_worn") \
+    X(CHECK_DRIVE_UNWATCHED, "drive_unwatched") \
     X(CHECK_LARGE_PACKETS_DROPPED, "large_packets_dropped") \
     X(CHECK_ACTION_NEEDED, "action_needed") \
     X(CHECK_DRIVE_FULL, "drive_full") \

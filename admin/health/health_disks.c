@@ -9,6 +9,12 @@
 
 enum { FIX_MAX = 512 };
 
+#define IS_FAILING "%s is failing, according to SMART: %s"
+#define IS_HOT "%s is outside its range of temperatures, according to SMART"
+#define IS_WORN "%s has used %u%% of its rated endurance"
+#define HAS_BAD_SECTORS "%s has bad sectors: SMART counts %u unreadable and %u reallocated"
+#define COOL_IT "check the machine's fans, and the temperature of its room"
+
 static const char *advise_replacing(const struct judging *j, const struct cloud_device *d, bool may_clear,
                                     char fix[FIX_MAX])
 {
@@ -63,9 +69,8 @@ static void check_errors(const struct judging *j, const struct cloud_device *d,
               report->errors.returned ? ", and has dropped out of service" : "");
     else if (disk && !is_failing(disk))
         found(j, CHECK_DRIVE_ERRORS, HEALTH_WARN, subject_drive(d->id, d->node),
-              advise_replacing(j, d, true, fix),
-              "%s has bad sectors: SMART counts %u unreadable and %u reallocated",
-              drive_name(j->cloud, d, disk, name), disk->smart.unreadable, disk->smart.reallocated);
+              advise_replacing(j, d, true, fix), HAS_BAD_SECTORS, drive_name(j->cloud, d, disk, name),
+              disk->smart.unreadable, disk->smart.reallocated);
 }
 
 static void check_smart(const struct judging *j, const struct cloud_device *d,
@@ -78,18 +83,99 @@ static void check_smart(const struct judging *j, const struct cloud_device *d,
     char name[DRIVE_NAME_MAX], fix[FIX_MAX];
 
     if (failing)
-        found(j, CHECK_DRIVE_FAILING, HEALTH_WARN, subject, advise_replacing(j, d, false, fix),
-              "%s is failing, according to SMART: %s", drive_name(j->cloud, d, failing, name),
-              failing->smart.failing);
+        found(j, CHECK_DRIVE_FAILING, HEALTH_WARN, subject, advise_replacing(j, d, false, fix), IS_FAILING,
+              drive_name(j->cloud, d, failing, name), failing->smart.failing);
     else if (hot)
-        found(j, CHECK_DRIVE_FAILING, HEALTH_WARN, subject,
-              "check the machine's fans, and the temperature of its room",
-              "%s is outside its range of temperatures, according to SMART",
+        found(j, CHECK_DRIVE_FAILING, HEALTH_WARN, subject, COOL_IT, IS_HOT,
               drive_name(j->cloud, d, hot, name));
     if (worn && worn != failing)
-        found(j, CHECK_DRIVE_WORN, HEALTH_WARN, subject, advise_replacing(j, d, false, fix),
-              "%s has used %u%% of its rated endurance", drive_name(j->cloud, d, worn, name),
-              worn->smart.wear_percent);
+        found(j, CHECK_DRIVE_WORN, HEALTH_WARN, subject, advise_replacing(j, d, false, fix), IS_WORN,
+              drive_name(j->cloud, d, worn, name), worn->smart.wear_percent);
+}
+
+/* --- The disks behind RAID controllers. Which drives a member holds is not known, so no finding blames a drive. --- */
+
+static bool is_same_member(const struct reported_disk *a, const struct reported_disk *b)
+{
+    return strcmp(a->is.serial, b->is.serial) == 0 &&
+           (a->is.serial[0] || strcmp(a->is.device, b->is.device) == 0);
+}
+
+/* Every drive on a controller lists all its members, and the first drive speaks for the others. */
+static bool is_listed_earlier(const struct judging *j, const struct cloud_device *d,
+                              const struct reported_disk *member)
+{
+    for (const struct cloud_device *other = j->plan->devices; other < d; other++) {
+        const struct drive_report *report = drive_reports_get(j->cloud, other->id);
+
+        if (other->node != d->node || other->left || !drive_report_logical_disk(report))
+            continue;
+        for (uint32_t i = 0; i < report->member_count; i++)
+            if (is_same_member(&report->members[i], member))
+                return true;
+    }
+    return false;
+}
+
+static void check_member(const struct judging *j, const struct cloud_device *d,
+                         const struct reported_disk *member)
+{
+    const struct smart_status *smart = &member->smart;
+    char name[DRIVE_NAME_MAX], fix[FIX_MAX], clear[FIX_MAX + 128];
+
+    if (!(member->absent || is_failing(member) || smart->hot || disk_has_bad_sectors(member) ||
+          disk_is_worn(member)) ||
+        is_listed_earlier(j, d, member))
+        return;
+    struct health_subject subject =
+        subject_on(d->node, subject_named(KIND_DEVICE, "%u/%s", d->node,
+                                          member->is.serial[0] ? member->is.serial : member->is.device));
+    raid_member_name(j->cloud, d, member, name);
+    snprintf(
+        fix, sizeof fix,
+        "look up the disk's array with the controller's tool on node %u; if the array has redundancy, swap "
+        "the disk and let the controller rebuild; otherwise replace the drive on that array",
+        d->node);
+    snprintf(clear, sizeof clear, "%s; to go on as it is, run 'ringstack cluster clear-errors %u'", fix,
+             d->id);
+    if (member->absent) {
+        found(j, CHECK_DRIVE_FAILING, HEALTH_WARN, subject, clear, "%s is gone, so its array may be degraded",
+              name);
+        return;
+    }
+    if (is_failing(member)) {
+        found(j, CHECK_DRIVE_FAILING, HEALTH_WARN, subject, fix, IS_FAILING, name, smart->failing);
+        return;
+    }
+    if (smart->hot)
+        found(j, CHECK_DRIVE_FAILING, HEALTH_WARN, subject, COOL_IT, IS_HOT, name);
+    if (disk_has_bad_sectors(member))
+        found(j, CHECK_DRIVE_ERRORS, HEALTH_WARN, subject, clear, HAS_BAD_SECTORS, name, smart->unreadable,
+              smart->reallocated);
+    if (disk_is_worn(member))
+        found(j, CHECK_DRIVE_WORN, HEALTH_WARN, subject, fix, IS_WORN, name, smart->wear_percent);
+}
+
+static void check_raid(const struct judging *j, const struct cloud_device *d,
+                       const struct drive_report *report)
+{
+    const struct reported_disk *logical = drive_report_logical_disk(report);
+    char name[DRIVE_NAME_MAX], fix[FIX_MAX];
+
+    if (!logical)
+        return;
+    for (uint32_t i = 0; i < report->member_count; i++)
+        check_member(j, d, &report->members[i]);
+    if (!report->unwatched || report->unwatched_cleared)
+        return;
+    snprintf(
+        fix, sizeof fix,
+        "watch those disks with the controller's tool, and then run 'ringstack cluster clear-errors %u' on "
+        "node %u",
+        d->id, d->node);
+    found(j, CHECK_DRIVE_UNWATCHED, HEALTH_WARN, subject_drive(d->id, d->node), fix,
+          "%s is not watched: smartctl cannot read all disks behind its RAID controller",
+          drive_name(j->cloud, d, logical, name));
 }
 
 void health_check_disks(const struct judging *j)
@@ -101,5 +187,6 @@ void health_check_disks(const struct judging *j)
             continue;
         check_errors(j, d, drive_reports_get(j->cloud, d->id));
         check_smart(j, d, drive_reports_get(j->cloud, d->id));
+        check_raid(j, d, drive_reports_get(j->cloud, d->id));
     }
 }

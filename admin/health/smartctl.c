@@ -13,7 +13,7 @@
 enum { POLL_MS = 50 };
 
 struct run {
-    const struct physical_disk *disk;
+    const char **argv; /* The first is left for the program. */
     pid_t pid;
     int output, rc;
 };
@@ -34,23 +34,12 @@ bool smartctl_find(char ret_path[PATH_MAX])
 
 static int spawn(const char *program, struct run *run, int output)
 {
-    /* The type is given where it is known, since detecting it can wake the disk. */
-    const char *argv[] = {program,
-                          "--json",
-                          "--all",
-                          "-l",
-                          "ssd",
-                          "-n",
-                          SMART_IF_ASLEEP,
-                          "-d",
-                          run->disk->ata ? "sat" : "auto",
-                          run->disk->device,
-                          NULL};
     char *const environment[] = {"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C", NULL};
     posix_spawn_file_actions_t files;
     posix_spawnattr_t attributes;
     sigset_t none, all;
 
+    run->argv[0] = program;
     sigemptyset(&none);
     sigfillset(&all);
     posix_spawnattr_init(&attributes);
@@ -63,8 +52,8 @@ static int spawn(const char *program, struct run *run, int output)
                     posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDWR, 0) == 0 &&
                     posix_spawn_file_actions_adddup2(&files, STDIN_FILENO, STDERR_FILENO) == 0 &&
                     posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1) == 0;
-    int rc = prepared ? -posix_spawn(&run->pid, program, &files, &attributes, (char *const *)(uintptr_t)argv,
-                                     environment)
+    int rc = prepared ? -posix_spawn(&run->pid, program, &files, &attributes,
+                                     (char *const *)(uintptr_t)run->argv, environment)
                       : -ENOMEM;
     posix_spawn_file_actions_destroy(&files);
     posix_spawnattr_destroy(&attributes);
@@ -114,7 +103,7 @@ WAITS static int collect_output(struct env *env, const struct run *run, int64_t 
 }
 
 /* Reaps the stuck runs that have ended. Returns a free slot, or NULL if no run may begin on this disk. */
-static struct stuck_run *reserve_slot(struct smartctl *smartctl, const char *device)
+static struct stuck_run *reserve_slot(struct smartctl *smartctl, const struct smart_address *disk)
 {
     struct stuck_run *spare = NULL;
 
@@ -123,34 +112,59 @@ static struct stuck_run *reserve_slot(struct smartctl *smartctl, const char *dev
             run->pid = 0;
         if (!run->pid)
             spare = run;
-        else if (strcmp(run->device, device) == 0)
+        else if (strcmp(run->disk.device, disk->device) == 0 && strcmp(run->disk.type, disk->type) == 0)
             return NULL;
     }
     return spare;
 }
 
-int smartctl_read(struct smartctl *smartctl, struct env *env, const struct physical_disk *disk,
-                  int64_t deadline, struct smart_reading *ret)
+/* '*ret_output' is the caller's. */
+WAITS static int run_smartctl(struct smartctl *smartctl, const struct smart_address *disk, const char **argv,
+                              char **ret_output, size_t *ret_size)
 {
-    struct stuck_run *slot = reserve_slot(smartctl, disk->device);
-    struct run run = {.disk = disk};
-    size_t size = 0;
+    struct stuck_run *slot = reserve_slot(smartctl, disk);
+    int64_t deadline = env_now(smartctl->env) + smartctl->timeout_s * NS_PER_S;
+    struct run run = {.argv = argv};
 
     if (!slot)
         return -EBUSY;
-    int rc = env_work(env, WORK_IO, start_run, &run);
+    int rc = env_work(smartctl->env, WORK_IO, start_run, &run);
     if (rc || run.rc)
         return rc ? rc : run.rc;
-    char *output = malloc(SMART_OUTPUT_MAX);
-    rc = output ? collect_output(env, &run, deadline, output, &size) : -ENOMEM;
+    *ret_output = malloc(SMART_OUTPUT_MAX);
+    rc = *ret_output ? collect_output(smartctl->env, &run, deadline, *ret_output, ret_size) : -ENOMEM;
     close(run.output);
-    if (rc == 0) {
-        *ret = smart_parse(slice_of(output, size));
-    } else {
+    if (rc) {
         kill(-run.pid, SIGKILL);
-        slot->pid = run.pid;
-        memcpy(slot->device, disk->device, sizeof slot->device);
+        *slot = (struct stuck_run){run.pid, *disk};
     }
+    return rc;
+}
+
+int smartctl_read(struct smartctl *smartctl, const struct smart_address *disk, struct smart_reading *ret)
+{
+    const char *argv[] = {NULL, "--json",   "--all",      "-l", "ssd", "-n", SMART_IF_ASLEEP,
+                          "-d", disk->type, disk->device, NULL};
+    char *output = NULL;
+    size_t size = 0;
+    int rc = run_smartctl(smartctl, disk, argv, &output, &size);
+
+    if (rc == 0)
+        *ret = smart_parse(slice_of(output, size));
+    free(output);
+    return rc;
+}
+
+int smartctl_scan(struct smartctl *smartctl, json_t **ret_disks)
+{
+    const char *argv[] = {NULL, "--json", "--scan", NULL};
+    char *output = NULL;
+    size_t size = 0;
+    int rc = run_smartctl(smartctl, &(struct smart_address){0}, argv, &output, &size);
+    json_t *all = rc ? NULL : json_loadb(output, size, 0, NULL);
+
+    *ret_disks = json_incref(json_object_get(all, "devices"));
+    json_decref(all);
     free(output);
     return rc;
 }

@@ -34,6 +34,7 @@ const checks: Record<string, [Word, (readonly [string, Word])?, Word?]> = {
     drive_errors: ['ops.check.driveErrors', DRIVES],
     drive_failing: ['ops.check.driveFailing', DRIVES],
     drive_worn: ['ops.check.driveWorn', DRIVES],
+    drive_unwatched: ['ops.check.driveUnwatched', DRIVES],
     large_packets_dropped: ['ops.check.largePacketsDropped', MACHINES],
     action_needed: ['ops.check.actionNeeded', MACHINES],
     drive_full: ['ops.check.driveFull', DRIVES],

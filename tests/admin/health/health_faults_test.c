@@ -70,6 +70,31 @@ static void dying_drives(struct cloud_model *m)
     drive_reports_done(&m->cloud);
 }
 
+#define LOGICAL "'disks': [{'device': '/dev/sda', 'model': 'PERC', 'raid': true}]"
+#define MEMBER "'members': [{'device': '/dev/bus/0 -d megaraid,1', 'serial': 'M1', 'smart': true"
+
+static void raid_members__are_named_once_and_blame_no_drive(struct cloud_model *m)
+{
+    for (uint16_t drive = 2; drive <= 3; drive++)
+        put_report(m, drive, "{" LOGICAL ", " MEMBER ", 'failing': 'why', 'unreadable': 70}]}");
+    expect(m, "drive_failing", "-d megaraid,1, serial M1) on the RAID controller of drive 2");
+    expect(m, "drive_failing", "\"device 2/M1\"");
+    expect(m, "drive_failing", "let the controller rebuild");
+    put_report(m, 2, "{'disks': [{'absent': true, 'raid': true}], " MEMBER "}]}");
+    expect(m, "drive_failing", "controller of drive 3");
+    put_report(m, 3, "{" LOGICAL ", " MEMBER ", 'wear_percent': 95}]}");
+    expect(m, "drive_worn", "serial M1");
+    put_report(m, 3, "{" LOGICAL ", " MEMBER ", 'reallocated': 900}]}");
+    expect(m, "drive_errors", "clear-errors 3");
+    put_report(m, 3, "{" LOGICAL ", " MEMBER ", 'absent': true}]}");
+    expect(m, "drive_failing", "its array may be degraded");
+    put_report(m, 3, "{" LOGICAL ", 'unwatched': true}");
+    expect(m, "drive_unwatched", "/dev/sda, PERC) is not watched");
+    put_report(m, 3, "{" LOGICAL ", " MEMBER "}], 'unwatched': true, 'unwatched_cleared': true}");
+    expect(m, "", "[]");
+    drive_reports_done(&m->cloud);
+}
+
 static void large_packets_dropped(struct cloud_model *m)
 {
     static struct told_faults told = {.path_count = 2, .paths = {{3, 2, 9000, 1500}, {2, 3, 9000, 1400}}};
@@ -113,6 +138,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         CLOUD_MODEL_TEST(dying_drives, "aabbcc"),
+        CLOUD_MODEL_TEST(raid_members__are_named_once_and_blame_no_drive, "aabbcc"),
         CLOUD_MODEL_TEST(large_packets_dropped, "aabbcc"),
         CLOUD_MODEL_TEST(action_needed, "aabbcc"),
     };

@@ -145,6 +145,18 @@ static void a_disk__is_found_under_another_name(void **state)
     assert_false(physical_disk_find(top, "", &disk));
 }
 
+static void a_logical_disk__has_its_controller(void **state)
+{
+    struct physical_disk disk;
+
+    (void)state;
+    put("pci/12:1:0:0/serial", "600508B1\n");
+    put("class/scsi_host/host12/proc_name", "smartpqi\n");
+    link_to("block/sdr/device", "pci/12:1:0:0");
+    assert_true(physical_disk_find(top, "600508B1", &disk));
+    assert_true(disk.host.known && disk.host.number == 12 && disk.host.raid == RAID_CCISS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -153,6 +165,7 @@ int main(void)
         cmocka_unit_test(btrfs__has_all_its_members),
         cmocka_unit_test(loop__leads_to_the_disk_of_its_file),
         cmocka_unit_test(a_disk__is_found_under_another_name),
+        cmocka_unit_test(a_logical_disk__has_its_controller),
     };
 
     if (!mkdtemp(top))

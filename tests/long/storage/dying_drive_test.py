@@ -17,8 +17,9 @@ SAMPLES, MOCK = Path(TOP, 'tests/fuzz/corpus/smart'), Path(ROOM, 'mock')
 MAJOR = 240   # For local use. No device of this number is ever opened.
 SMARTCTL = f'''#!/bin/sh
 echo "$@" >>{MOCK}/calls
-for device; do :; done
-answer={MOCK}/$(basename "$device")
+for word; do type=$device; device=$word; done
+answer={MOCK}/$(basename -- "$device")
+case $type in *,*) answer=$answer.$type;; esac
 [ -e "$answer.hangs" ] && exec sleep 1000
 cat "$answer"
 '''
@@ -212,6 +213,53 @@ def test_smart(rack, disks):
         await_ok(b)
 
 
+def member_says(address, sample, serial):
+    answer = json.loads((SAMPLES / f'{sample}.json').read_text())
+    (MOCK / 'new').write_text(json.dumps({**answer, 'serial_number': serial}))
+    (MOCK / 'new').rename(MOCK / address)
+
+
+def test_raid(rack, disks):
+    a, b, c = rack.machines
+    first, second = (disks[path] for path in b.drives[:2])
+    number = entry(a, first.path)['id']
+
+    def become_logical(disk, host, sample):
+        address = disk.directory / f'{host}:2:{disk.minor}:0'
+        shutil.copytree(disk.directory / 'device', address)
+        (disk.directory / 'device').rename(disk.directory / 'old')
+        (disk.directory / 'device').symlink_to(address)
+        shutil.copy(SAMPLES / f'{sample}.json', MOCK / disk.name)
+
+    with report.test('a RAID controller whose disks cannot be found is a finding, until the operator takes over'):
+        become_logical(first, 1, 'raid-refused')
+        with following(b, drive_unwatched=f'ringstack cluster clear-errors {number}') as advice:
+            await_cause(a, 'drive_unwatched', 'is not watched', first.label())
+            advice.run()
+        await_ok(a)
+    with report.test('a failing member is named once, and no drive is blamed for it'):
+        member_says('1.megaraid,0', 'sas-healthy', 'MEMBER0')
+        member_says('1.sat+megaraid,1', 'ata-failing', 'MEMBER1')
+        member_says('11.megaraid,0', 'sas-failing', 'ELSEWHERE')
+        found = [('sda', 'scsi'), ('bus/1', 'megaraid,0'), ('bus/1', 'sat+megaraid,1'), ('bus/11', 'megaraid,0')]
+        (MOCK / '--scan').write_text(json.dumps({'devices': [{'name': '/dev/' + n, 'type': t} for n, t in found]}))
+        become_logical(second, 1, 'raid-refused')
+        until('both are logical', lambda: entry(a, second.path)['disks'][0]['smart'] == 'unknown')
+        await_cause(a, 'drive_failing', '/dev/bus/1 -d sat+megaraid,1', 'MEMBER1', 'Reallocated_Sector_Ct')
+        finding, = a.health()['checks']
+        check(finding['subject_kind'] == 'device' and 'fail-drive' not in finding['fix'], finding)
+        member_says('1.sat+megaraid,1', 'ata-healthy', 'SPARE')
+        await_ok(a)
+    with report.test('the members of a controller that the scan leaves out are asked by number'):
+        disk = disks[c.drives[0]]
+        member_says(f'{disk.name}.cciss,0', 'sas-healthy', 'BAY0')
+        member_says(f'{disk.name}.cciss,3', 'sas-failing', 'BAY3')
+        become_logical(disk, 2, 'raid-volume')
+        await_cause(a, 'drive_failing', '-d cciss,3', 'BAY3')
+        member_says(f'{disk.name}.cciss,3', 'sas-healthy', 'BAY3NEW')
+        await_ok(a)
+
+
 def test_actions(rack):
     a, b, c = rack.machines
     with report.test('a file that a node cannot write is a finding on the other nodes, until the advice is followed'):
@@ -243,6 +291,7 @@ def main():
         test_checksums(rack, disks)
         test_io_errors(rack, disks)
         test_smart(rack, disks)
+        test_raid(rack, disks)
         test_actions(rack)
     report.exit()
 
