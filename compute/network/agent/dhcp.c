@@ -224,8 +224,9 @@ void want_dhcp(struct want_draft *d, struct want_net *net)
         if (own.version == 4 && subnet->enable_dhcp)
             put_subnet(d, space, net, subnet, subnets++, own);
     }
-    if (dns_uses_host(d, net))   /* bogus-priv keeps reverse lookups from listing the operator's private networks. */
-        want_text(&space->conf, "bogus-priv\n" DNS_RELAY_CONF);
+    /* bogus-priv keeps reverse lookups from listing the operator's private networks. */
+    if (dns_uses_host(d, net) && ip_parse(DNS_RELAY_LOOPBACK, &space->relay))
+        want_text(&space->conf, "bogus-priv\n" DNS_RELAY_CONF, DNS_RELAY_LOOPBACK, DNS_RELAY_PORT);
     dns_receive(d, net, space, name, port);
     for (uint32_t i = 0; i < net->port_count; i++) {
         put_port(d, space, net->ports[i], 4);
@@ -253,8 +254,8 @@ void want_forward_dns(struct want_draft *d, struct want_space *space)
             break;
         }
     }
-    if (space->routes || net->machine[0])
-        want_text(&space->conf, "server=%s#%d\n", ip_text(d->resolver, text), NAT_DNS_PORT);
+    if (!space->relay.version && (space->routes || net->machine[0]))
+        want_text(&space->conf, DNS_RELAY_CONF, ip_text(d->resolver, text), DNS_RELAY_PORT);
 }
 
 /* --- IPv6: by routers. --- */

@@ -1,24 +1,33 @@
 /* Carries the queries of a network's dnsmasq to the host's name servers.
  *
- * The relay listens on the loopback of the DHCP namespace, and asks from the host's own namespace. So a loopback
- * stub or a resolver on the management network works, and no link joins the two namespaces. */
+ * The relay listens in a given namespace, and asks from the host's own. So a loopback stub or a resolver on the
+ * management network works, and no link joins the two namespaces.
+ *
+ * Each query goes to the servers in the order of resolv.conf, as the host's own do. dnsmasq cannot do that: with
+ * strict-order it leaves a silent server only when the guest asks again, and over TCP it takes SERVFAIL as final. */
 #ifndef COMPUTE_NETWORK_AGENT_DNS_RELAY_H
 #define COMPUTE_NETWORK_AGENT_DNS_RELAY_H
 
-#include <stdbool.h>
+#include "base/ip.h"
 
-#define DNS_RELAY_ADDRESS "127.0.0.1"
-#define DNS_RELAY_PORT "10053"
-/* A namespace gets a relay if its dnsmasq has this line. */
-#define DNS_RELAY_CONF "server=" DNS_RELAY_ADDRESS "#" DNS_RELAY_PORT "\n"
+#define DNS_RELAY_LOOPBACK "127.0.0.1"
+/* For dnsmasq, with the relay's address and port. A full dnsmasq refuses all names, so it has more room than the
+ * relay, which gives up its oldest query instead. */
+#define DNS_RELAY_CONF "server=%s#%d\ndns-forward-max=2048\n"
+
+enum {
+    DNS_RELAY_PORT =
+        10053, /* Port 53 of the machine may belong to a resolver that listens on every address. */
+    DNS_RELAY_QUERIES_MAX = 512
+};
 
 struct dns_relay;
 
-/* For a worker in the host's namespace. */
-int dns_relay_open(const char *space, struct dns_relay **ret);
-/* Does not block. Accepts NULL; returns NULL. */
+/* For a worker in the host's namespace. 'address' is IPv4. */
+int dns_relay_open(const char *space, struct ip address, struct dns_relay **ret);
+/* Waits for no name server. Accepts NULL; returns NULL. */
 struct dns_relay *dns_relay_close(struct dns_relay *relay);
-/* May a query start while so many are in flight? A network's first few always may, so others cannot starve it. */
+/* Has a network room for one more query while so many are in flight? It has for its first few, whatever others do. */
 bool dns_relay_admits(unsigned of_network, unsigned of_host);
 
 #endif

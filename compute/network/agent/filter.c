@@ -12,8 +12,8 @@
  * connections at once, in both directions, and the others notice nothing. */
 #include "compute/network/agent/claim.h"
 #include "compute/network/agent/dns.h"
+#include "compute/network/agent/dns_relay.h"
 #include "compute/network/agent/gate.h"
-#include "compute/network/agent/nat.h"
 #include "compute/network/agent/interest.h"
 #include "compute/network/agent/tunnels.h"
 #include "compute/network/rule.h"
@@ -427,10 +427,10 @@ static void put_dhcp(struct want_draft *d)
     char         text[IP_TEXT_MAX];
 
     want_text(out, " chain dhcp {\n  type filter hook forward priority 9\n");
-    if (d->resolver.version) {   /* There is one host, and its servers ask the forwarder. */
+    if (d->resolver.version) {   /* There is one host, and its servers ask the relay. */
         ip_text(d->resolver, text);
         want_text(out, "  ether type arp accept\n  ip daddr %s meta l4proto { tcp, udp } th dport %d accept\n"
-                       "  ip saddr %s meta l4proto { tcp, udp } th sport %d accept\n", text, NAT_DNS_PORT, text, NAT_DNS_PORT);
+                       "  ip saddr %s meta l4proto { tcp, udp } th sport %d accept\n", text, DNS_RELAY_PORT, text, DNS_RELAY_PORT);
     }
     want_text(out, "  iifname \"rsd-*\" oifname != \"rst-*\" drop\n  oifname \"rsd-*\" iifname != \"rst-*\" drop\n }\n");
 }

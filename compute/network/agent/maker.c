@@ -128,11 +128,6 @@ static struct made *made_of(struct maker *maker, const struct want_space *space)
     return *at;
 }
 
-static bool wants_relay(const struct want_space *space)
-{
-    return space->type == WANT_DHCP && space->conf.size && memmem(space->conf.data, space->conf.size, DNS_RELAY_CONF, strlen(DNS_RELAY_CONF));
-}
-
 static int sync_space(struct maker *maker, struct want_space *space, struct error *err)
 {
     struct made *made = made_of(maker, space);
@@ -145,9 +140,11 @@ static int sync_space(struct maker *maker, struct want_space *space, struct erro
         if (rc == -ENODEV && made->auditing)
             monitor_repaired(made->name, "links");
     }
-    if (made && !wants_relay(space))
+    if (made && !ip_equal(made->relay_address, space->relay)) {
         made->relay = dns_relay_close(made->relay);
-    else if (rc == 0 && !made->relay && (rc = dns_relay_open(space->name, &made->relay)) != 0)
+        made->relay_address = space->relay;
+    }
+    if (rc == 0 && space->relay.version && !made->relay && (rc = dns_relay_open(space->name, space->relay, &made->relay)) != 0)
         error_set(err, rc, "cannot relay DNS queries: %s", error_text(rc));
     if (made)
         made->wanted = true;
@@ -313,8 +310,8 @@ static int ensure_space(struct maker *maker, const struct want_space *space)
 
 static void end_nat(struct maker *maker)
 {
-    if (maker->netns && nat_undo(maker->netns))
-        server_forget(maker, "");
+    if (maker->netns)
+        nat_undo(maker->netns);
 }
 
 void maker_run(void *arg)

@@ -37,7 +37,8 @@ struct made {                          /* One namespace. */
     struct monitor *monitor;           /* NULL: nothing of ours is there. */
     pid_t        server;               /* Its dnsmasq; 0: none. */
     struct server_watch { pid_t pid; uint64_t reads; int64_t asked_ms; uint32_t misses; } watch;   /* Of server.c. */
-    struct dns_relay *relay;           /* NULL: its dnsmasq asks none. */
+    struct dns_relay *relay;           /* NULL: none listens there. */
+    struct ip    relay_address;
     int          metadata;             /* A socket that listens there; -1: none, or handed on. */
     struct meter *meters;              /* Of a router (meter.c). */
     uint32_t     meter_count;

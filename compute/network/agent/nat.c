@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
-#include "compute/network/agent/resolv_conf.h"
+#include "compute/network/agent/dns_relay.h"
 #include "compute/network/agent/ruleset.h"
 #include "compute/network/agent/space.h"
 
@@ -48,23 +48,10 @@ void want_nat(struct want_draft *d, const struct want_net *net)
         want_text(rules,
                   " chain resolver {\n  type filter hook input priority -1\n"
                   "  iifname != \"%s\" ip daddr %s meta l4proto { tcp, udp } th dport %d drop\n }\n",
-                  link, text, NAT_DNS_PORT);
-        want_text(&d->outer->conf,
-                  "user=root\ngroup=root\nno-hosts\nno-resolv\nbind-interfaces\ncache-size=0\n"
-                  "listen-address=%s\nport=%d\npid-file=%s/pid\n",
-                  text, NAT_DNS_PORT, d->options->directory);
+                  link, text, DNS_RELAY_PORT);
+        d->outer->relay = d->resolver;
     }
     want_text(rules, "}\n");
-}
-
-/* The forwarder runs in the machine's namespace, so a loopback resolver works. Its sandbox cannot follow a
- * resolv.conf that links into /run. */
-static void add_name_servers(struct text *conf)
-{
-    struct resolv_conf resolv = resolv_conf_read();
-
-    for (unsigned i = 0; i < resolv.count; i++)
-        want_text(conf, "server=%s\n", resolv.servers[i]);
 }
 
 /* --- Forwarding. The undo log names the interfaces on which we switched it on, one a line. --- */
@@ -141,9 +128,7 @@ int nat_prepare(const char *netns, struct want_space *machine, struct error *err
         want_text(&machine->rules, "  iifname \"%s\" oifname != \"%s\" drop\n", name, name);
     }
     want_text(&machine->rules, " }\n}\n");
-    if (machine->conf.size)
-        add_name_servers(&machine->conf);
-    int rc = !all || machine->rules.failed || machine->conf.failed ? -ENOMEM : 0;
+    int rc = !all || machine->rules.failed ? -ENOMEM : 0;
     if (all)
         if_freenameindex(all);
     return fclose(log) == 0 ? rc : error_set(err, -errno, "cannot write %s: %s", path, error_text(errno));
@@ -179,7 +164,7 @@ static int sync_chain(const json_t *chain, const char *tag, const char *link, st
             want_text(&commands, "add rule %s %s \"%s\"", name, i ? "oifname" : "iifname", link);
         else
             want_text(&commands, "add rule %s iifname \"%s\" %s dport %d", name, link, i ? "tcp" : "udp",
-                      NAT_DNS_PORT);
+                      DNS_RELAY_PORT);
         want_text(&commands, " accept comment \"%s\"\n", tag);
     }
     int rc = link && found == 2 ? 0 : ruleset_run(text_slice(&commands), err);
@@ -220,14 +205,14 @@ int nat_enable(const char *netns, const struct want_space *machine, struct error
     return sync_firewall(netns, machine->links->name, err);
 }
 
-bool nat_undo(const char *netns)
+void nat_undo(const char *netns)
 {
     char path[LINE_BYTES], command[LINE_BYTES];
     FILE *log = fopen(log_path(netns, path), "re");
     struct error err = {0};
 
     if (!log)
-        return false;
+        return;
     int rc = machine_is_router() ? 0 : set_forwarding(log, "0"); /* Somebody else may need it by now. */
     fclose(log);
     snprintf(command, sizeof command, RESET_TABLE, netns, netns);
@@ -239,5 +224,4 @@ bool nat_undo(const char *netns)
         unlink(path);
     else
         log_warn("network.nat_left", "error=%s why=\"%s\"", error_name(rc), err.text);
-    return true;
 }

@@ -1,6 +1,6 @@
 /* compute/network/agent/nat.h - `ringstack dev --nat`: the machine forwards and masquerades for guests.
  *
- * want_nat() describes our own table and the DNS forwarder. The rest changes what belongs to the machine:
+ * want_nat() describes our own table and the DNS relay. The rest changes what belongs to the machine:
  * per-interface forwarding, and firewall chains that drop by default. An undo log in /run, which like those
  * changes does not survive a reboot, lets the next process clean up after a killed one. */
 #ifndef COMPUTE_NETWORK_AGENT_NAT_H
@@ -8,15 +8,13 @@
 
 #include "compute/network/agent/want.h"
 
-enum { NAT_DNS_PORT = 10053 }; /* Port 53 may belong to a resolver that listens on every address. */
-
 /* Pure. 'net' is the external network whose gateway the machine is. */
 void want_nat(struct want_draft *draft, const struct want_net *net);
 
 /* For workers, in the machine's namespace; 'netns' identifies the cloud. nat_prepare() completes the rules
- * and the forwarder's configuration from the machine's state; nat_enable() follows once the rules are loaded. */
+ * from the machine's state; nat_enable() follows once the rules are loaded. */
 int nat_prepare(const char *netns, struct want_space *machine, struct error *err);
 int nat_enable(const char *netns, const struct want_space *machine, struct error *err);
-bool nat_undo(const char *netns); /* False: there was nothing to undo. */
+void nat_undo(const char *netns);
 
 #endif

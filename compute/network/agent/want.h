@@ -95,6 +95,7 @@ struct want_space {
     struct want_prefix  *inside, *external, *tunnelled;   /* IPv4 behind a router's interfaces, on its gateway's link, and behind its VPNs. */
     struct text          rules;             /* For nft, replacing what was there in one transaction. */
     struct text          conf, hosts, options, names;   /* Of dnsmasq; conf empty: none runs here. */
+    struct ip            relay;             /* Where a DNS relay listens; version 0: none does. */
     int64_t              generation;        /* Of a load balancer. */
     uint32_t             advertised;        /* IPv6 prefixes. */
     bool                 metered;           /* Its rules count under labels. */
@@ -170,7 +171,7 @@ struct want_draft {
     uint32_t                   port_count;
     struct dns_account        *dns_accounts;   /* Of dns.h, like the next. */
     size_t                     dns_bytes;
-    struct ip                  resolver;    /* The DNS forwarder of nat.h; version 0: none. */
+    struct ip                  resolver;    /* The DNS relay of nat.h; version 0: none. */
     bool                       failed;      /* No memory. */
 };
 /* Is something that the records put on 'host' to run here? 'ha': it fails over, so not while this host is fenced. */

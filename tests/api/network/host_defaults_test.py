@@ -9,6 +9,7 @@ from testkit.cases import require
 from testkit.cloud import Report, check, until_seen
 from testkit.failover_lab import EXTERNAL
 from testkit.guest_net import usable
+from testkit.name_servers import check_office_names
 from testkit.network_lab import NetworkHost, Switch
 from testkit.packet_lab import Firewall, PacketLab, Routed
 
@@ -74,6 +75,8 @@ def test_names(lab, resolv):
         expect('SERVFAIL')
         resolv.write_text('nameserver junk\nnameserver 127.0.0.54\nnameserver 127.0.0.53\n')
         expect(WORLD)
+    with report.test('the order of resolv.conf holds after a SERVFAIL, and a dead zone starves no other name'):
+        check_office_names(lab.site, lab.one, guest, resolv)
     with report.test('a firewall, a router that is down and the loss of the gateway each end that'):
         wall = Firewall(lab, guest)
         expect('REFUSED')

@@ -2,10 +2,12 @@
 """`ringstack dev --nat` on a machine in a namespace, with a mock upstream and a mock resolver on its loopback."""
 import socket
 import subprocess
+from pathlib import Path
 
 from testkit.cases import require
 from testkit.cloud import Report, check, until
 from testkit.guest_net import run, usable
+from testkit.name_servers import check_office_names
 from testkit.network_lab import BASE, NetworkHost, Neutron, Switch, sh
 
 report = Report()
@@ -53,6 +55,8 @@ def everything(site):
         check(server.accept()[1][0] == machine.ip)
     with report.test('names_are_resolved_by_a_loopback_resolver'):
         until('no answer', lambda: resolves(guest), 30)
+    with report.test('names_follow_the_order_of_resolv_conf_beside_a_dead_zone'):
+        check_office_names(site, machine, guest, Path(f.name))
     with report.test('the_machine_forwards_for_nobody_else'):
         behind = site.namespace('behind')
         sh(machine.space, f'nft flush ruleset; ip link add lan up type veth peer lan netns {behind}; '

@@ -293,10 +293,10 @@ static void want__one_project_cannot_fill_the_rules_with_names(void **state)
 static void relay__a_full_host_admits_the_first_queries_of_a_network(void **state)
 {
     (void)state;
-    assert_true(dns_relay_admits(3, 1024));
-    assert_false(dns_relay_admits(4, 1024));
-    assert_true(dns_relay_admits(63, 1023));
-    assert_false(dns_relay_admits(64, 64));
+    assert_true(dns_relay_admits(31, 8192));
+    assert_false(dns_relay_admits(32, 8192));
+    assert_true(dns_relay_admits(511, 8191));
+    assert_false(dns_relay_admits(512, 512));
 }
 
 int main(void)
