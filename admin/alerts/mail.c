@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "admin/alerts/mail_name.h"
 #include "admin/alerts/webhook.h"
 #include "base/json.h"
 #include "base/printable.h"
@@ -196,6 +197,43 @@ static bool set_server(CURL *curl, const char *url)
            SET(QUICK_EXIT, 1L) && SET(FORBID_REUSE, 1L);
 }
 
+/* Learns this machine's address on the way to the server, and lets libcurl make no connection. */
+static curl_socket_t note_address(void *name, curlsocktype purpose, struct curl_sockaddr *server)
+{
+    (void)purpose;
+    if (!*(char *)name)
+        mail_name_of_address(&server->addr, server->addrlen, name);
+    return CURL_SOCKET_BAD;
+}
+
+static CURLcode find_own_name(CURL *curl, char name[MAIL_NAME_MAX])
+{
+    if (mail_name_of_machine(name))
+        return CURLE_OK;
+    if (!SET(OPENSOCKETFUNCTION, note_address) || !SET(OPENSOCKETDATA, name))
+        return CURLE_OUT_OF_MEMORY;
+    CURLcode code = curl_easy_perform(curl);
+    return SET(OPENSOCKETFUNCTION, NULL) && name[0] ? CURLE_OK : code;
+}
+
+/* libcurl greets with the URL's path. Without one, it sends the host name up to its first dot, which strict servers refuse. */
+static CURLcode set_greeting(CURL *curl, const char *server)
+{
+    char name[MAIL_NAME_MAX] = "", *path = NULL, *whole = NULL;
+    CURLU *url = curl_url();
+    CURLcode code = CURLE_URL_MALFORMAT;
+
+    if (url && !curl_url_set(url, CURLUPART_URL, server, 0) && !curl_url_get(url, CURLUPART_PATH, &path, 0))
+        code = strcmp(path, "/") == 0 ? find_own_name(curl, name) : CURLE_OK;
+    if (name[0] && (curl_url_set(url, CURLUPART_PATH, name, CURLU_URLENCODE) ||
+                    curl_url_get(url, CURLUPART_URL, &whole, 0) || !SET(URL, whole)))
+        code = CURLE_OUT_OF_MEMORY;
+    curl_free(whole);
+    curl_free(path);
+    curl_url_cleanup(url);
+    return code;
+}
+
 static bool set_security(CURL *curl, const struct mail *m)
 {
     const char *ca = m->destination->ca, *user = m->server->user;
@@ -232,7 +270,9 @@ static void post_mail(struct mail *m)
                  SET(MAIL_RCPT, m->recipients) && SET(MAIL_RCPT_ALLLOWFAILS, 1L) &&
                  SET(HTTPHEADER, m->headers) && SET(MIMEPOST, mime) && set_security(curl, m);
 
-    m->code = ready ? curl_easy_perform(curl) : CURLE_OUT_OF_MEMORY;
+    m->code = ready ? set_greeting(curl, m->server->smtp) : CURLE_OUT_OF_MEMORY;
+    if (m->code == CURLE_OK)
+        m->code = curl_easy_perform(curl);
     curl_easy_cleanup(curl);
     curl_mime_free(mime);
 }

@@ -5,11 +5,12 @@ import email.policy
 import hmac
 import http.server
 import json
+import re
 import socketserver
 import threading
 
 PASSWORD, TOKEN = 'a secret of the mail server', 'eyJ0' * 400
-mails, calls, unknown, greylisted = [], [], set(), set()
+mails, calls, greetings, unknown, greylisted = [], [], [], set(), set()
 
 
 class Smtp(socketserver.StreamRequestHandler):
@@ -43,7 +44,11 @@ class Smtp(socketserver.StreamRequestHandler):
         self.say('220 here')
         while line := self.rfile.readline().decode().strip():
             word = line.split()[0]
-            if word == 'EHLO':
+            if word in ('EHLO', 'HELO'):
+                greetings.append(line.split()[1])
+            if word in ('EHLO', 'HELO') and not re.fullmatch(r'\[.+]|[\w-]+(\.[\w-]+)+', greetings[-1]):
+                self.say('504 5.5.2 Helo command rejected: need fully-qualified hostname')
+            elif word == 'EHLO':
                 offer = 'AUTH ' + server.mechanisms if secure else 'STARTTLS' if server.tls else 'HELP'
                 self.say('250-here\r\n250 ' + offer)
             elif word == 'STARTTLS':
