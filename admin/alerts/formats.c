@@ -337,7 +337,7 @@ static void write_pushover(struct writer *w)
 
 static json_t *write_summary(const struct alert *incident, const char *title)
 {
-    static const struct message_style style = {MARKUP_NONE, .bytes_max = MESSAGE_BYTES_MIN};
+    static const struct message_style style = {MARKUP_MENTIONS, .bytes_max = MESSAGE_BYTES_MIN};
     json_t *text = incident->news.problems.count ? message_write_text(incident, &style) : json_string(title);
     struct slice rest = json_slice(text), line = slice_cut(&rest, '\n');
     json_t *summary = text ? json_stringn((const char *)line.data, line.size) : NULL;
@@ -458,10 +458,10 @@ static const struct format formats[] = {
     {"googlechat", write_text, .style = {MARKUP_CODE, 4000, .titled = true}, {"/v1/spaces/?*/messages"}},
     {"telegram", write_telegram, .style = {MARKUP_MENTIONS, 4000, .titled = true}, {"/bot?*/sendMessage"}, {"chat_id"}, .mixing = MIX_OLD},
     {"matrix", write_matrix, .style = {MARKUP_MENTIONS, 4000, .titled = true}, {"/_matrix/client/?*/rooms/?*/send/m.room.message"}, {"access_token"}},
-    {"gotify", write_gotify, .style = {MARKUP_NONE, .bytes_max = 4000}, {"/message"}, {"token"}, .common_shape = true, .mixing = MIX_BOTH},
-    {"ntfy", write_ntfy, .style = {MARKUP_NONE, .bytes_max = 4000}, {"/ntfy/?*"}},
-    {"pushover", write_pushover, .style = {MARKUP_NONE, .bytes_max = 1024}, {"/1/messages.json"}, {"token", "user"}},
-    {"pagerduty", write_incidents, .style = {MARKUP_NONE, .bytes_max = 15000}, {"/v2/enqueue"}, {"routing_key"}, .write_incident = write_pagerduty},
+    {"gotify", write_gotify, .style = {MARKUP_MENTIONS, .bytes_max = 4000}, {"/message"}, {"token"}, .common_shape = true, .mixing = MIX_BOTH},
+    {"ntfy", write_ntfy, .style = {MARKUP_MENTIONS, .bytes_max = 4000}, {"/ntfy/?*"}},
+    {"pushover", write_pushover, .style = {MARKUP_MENTIONS, .bytes_max = 1024}, {"/1/messages.json"}, {"token", "user"}},
+    {"pagerduty", write_incidents, .style = {MARKUP_MENTIONS, .bytes_max = 15000}, {"/v2/enqueue"}, {"routing_key"}, .write_incident = write_pagerduty},
     {"opsgenie", write_incidents, .style = {MARKUP_MENTIONS, .bytes_max = 15000}, {"/v2/alerts"}, {"apiKey"}, true, .write_incident = write_opsgenie},
     {0}};
 

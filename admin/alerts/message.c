@@ -140,10 +140,23 @@ static bool begins_mention(const char *text, const char *at)
     return at == text || !isalnum((uint8_t)at[-1]);
 }
 
-/* As Slack, Discord and Google Chat write them. */
-static bool begins_tagged_mention(const char *at)
+/* Markdown reads "&#64;all" as a mention. */
+static bool begins_entity(const char *at)
 {
-    return at[0] == '<' && (at[1] == '!' || at[1] == '@' || slice_starts(slice_str(at), SLICE("<users/")));
+    const char *end = at + 1;
+
+    while (*end == '#' || isalnum((uint8_t)*end))
+        end++;
+    return end > at + 1 && *end == ';';
+}
+
+/* A '<' begins Slack's links and mentions, and HTML. Mattermost makes a link of <ANYTHING|words>, even with a
+ * zero-width space in it. */
+static const char *escape_bracket(enum message_markup markup, const char *at)
+{
+    if (markup == MARKUP_SLACK || (markup == MARKUP_UNKNOWN && strchr(at, '|')))
+        return "&lt;";
+    return at[1] == ' ' ? NULL : "<" ZERO_WIDTH_SPACE;
 }
 
 /* NULL: the character stands for itself. */
@@ -151,21 +164,21 @@ static const char *escape_character(enum message_markup markup, const char *text
 {
     if (markup == MARKUP_NONE)
         return NULL;
-    if (markup == MARKUP_UNKNOWN && *at != '@')
-        return begins_tagged_mention(at) ? "<" ZERO_WIDTH_SPACE : NULL;
     switch (*at) {
     case '@':
         return begins_mention(text, at) ? "@" ZERO_WIDTH_SPACE : NULL;
     case '<':
-        return markup == MARKUP_SLACK ? "&lt;" : "<" ZERO_WIDTH_SPACE;
+        return escape_bracket(markup, at);
     case '>':
         return markup == MARKUP_SLACK ? "&gt;" : NULL;
     case '&':
-        return markup == MARKUP_SLACK ? "&amp;" : NULL;
+        if (markup == MARKUP_SLACK)
+            return "&amp;";
+        return begins_entity(at) ? "&" ZERO_WIDTH_SPACE : NULL;
     case '`':
         return markup == MARKUP_CODE ? "'" : NULL;
-    case ']': /* Services that take Slack's form also make a link of [words](URL). */
-        return markup == MARKUP_SLACK && at[1] == '(' ? "]" ZERO_WIDTH_SPACE : NULL;
+    case ']': /* Markdown's [words](URL). */
+        return at[1] == '(' ? "]" ZERO_WIDTH_SPACE : NULL;
     default:
         return NULL;
     }

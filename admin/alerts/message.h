@@ -30,13 +30,13 @@ json_t *alert_encode(const struct alert *alert);
 
 enum { MESSAGE_TITLE_MAX = 130 /* With its NUL. */, MESSAGE_BYTES_MIN = 1000, MESSAGE_TEST_MAX = 16000 };
 
-/* Each markup but the first also breaks mentions such as @here, with a zero-width space. */
+/* Each markup but the first breaks mentions such as @here, links and tags, with a zero-width space. */
 enum message_markup {
-    MARKUP_NONE,
-    MARKUP_MENTIONS, /* Plain text in which the service looks for mentions. */
+    MARKUP_NONE,     /* For mail. */
+    MARKUP_MENTIONS, /* Plain text, which the service may search for mentions or pass on to a chat. */
     MARKUP_SLACK,    /* &, < and > are entities. */
     MARKUP_CODE,     /* Markdown, whose dialects agree only on code blocks. */
-    MARKUP_UNKNOWN   /* For a program or for any chat: nothing but mentions is changed. */
+    MARKUP_UNKNOWN   /* For a program or for any chat: only a < that may begin Slack's link is an entity. */
 };
 
 struct message_style {

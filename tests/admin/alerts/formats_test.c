@@ -1,6 +1,7 @@
 /* An alert fits each service, begins with the worst problem, and keeps users' names as text. */
 #include "admin/alerts/formats.h"
 
+#include <regex.h>
 #include <stdlib.h>
 
 #include "admin/alerts/changes.h"
@@ -180,19 +181,86 @@ static void script__behind_a_new_url_gets_the_members_that_fit(void **state)
     }
 }
 
-static void plain__text_is_whole_and_only_mentions_change(void **state)
+static void plain__text_is_whole_and_only_markup_changes(void **state)
 {
-    struct alert *alert = alert_with(500, "a < b && <c> [d](e) `f` g@h.test <!channel> @here");
+    struct alert *alert = alert_with(500, "a < b && c > [d] (e) `f` g@h.test/?i&j=k <!channel> @here");
 
     (void)state;
     alert->delivery_id = 1;
     json_t *request = request_to("https://a.test/", false, alert), *body = json_object_get(request, "body");
     const char *text = json_text_of(body, "text");
-    assert_non_null(strstr(text, ": a < b && <c> [d](e) `f` g@h.test <"));
+    assert_non_null(strstr(text, ": a < b && c > [d] (e) `f` g@h.test/?i&j=k <"));
     assert_false(strstr(text, "<!channel") || strstr(text, "@here") || strstr(text, " more (see"));
     assert_false(json_object_get(body, "delivery_id") || json_object_get(body, "truncated"));
     json_decref(request);
     alert_unref(alert);
+}
+
+static bool matches(const char *text, const char *pattern)
+{
+    regex_t compiled;
+
+    assert_int_equal(regcomp(&compiled, pattern, REG_EXTENDED | REG_NOSUB), 0);
+    bool found = regexec(&compiled, text, 0, NULL, 0) == 0;
+    regfree(&compiled);
+    return found;
+}
+
+/* Looks at all that a service shows. The other members of the plain JSON are data. */
+static void assert_no_markup(const char *format, const char *url, bool old, const char *name)
+{
+    static const char *const data[] = {"problems", "resolved", "recovered", "project"};
+    struct alert_webhook webhook = {.url = url, .format = format};
+    struct alert *alert = alert_with(0, name);
+    struct format_request *request = NULL;
+    struct arena arena;
+
+    alert->node = 0;
+    alert->project = strdup(name);
+    if (!old)
+        format_recognize(&webhook);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    assert_int_equal(format_write_requests(&webhook, alert, 1, &arena, &request, &(struct error){0}), 0);
+    json_t *body = json_loads(request->body, 0, NULL);
+    for (size_t i = 0; i < sizeof data / sizeof *data; i++)
+        json_object_del(body, data[i]);
+    char *shown = body ? json_dumps(body, JSON_COMPACT) : strdup(request->body);
+    const char *text = json_text_of(body, "text");
+    assert_non_null(strstr(shown, "words"));
+    if (matches(shown, "<[a-zA-Z!@#/]|]\\(|&#[0-9]|&commat;|@(all|channel|everyone|here|room|words)") ||
+        (strcmp(format_name(&webhook), "json") == 0 && matches(text, "<[^<|\n]+\\|")))
+        fail_msg("%s: %s", format_name(&webhook), shown);
+    free(shown);
+    json_decref(body);
+    arena_done(&arena);
+    alert_unref(alert);
+}
+
+static void names__are_text_in_every_format(void **state)
+{
+    static const char *const names[] = {"<mailto:a@example.test|words>",
+                                        "< https://a.test|words>",
+                                        "<https://a.test/words>",
+                                        "<#C1|words> <!subteam^S1> <@U1> <users/all>",
+                                        "[words](https://a.test) ![](//a.test)",
+                                        "<a href=//a.test>words</a> <at>all</at>",
+                                        "@words a@channel &#64;all &commat;all",
+                                        "``` [words](a.test) ```"};
+    static const char *const formats[] = {"json",     "slack",      "discord",    "discord-slack",
+                                          "teams",    "mattermost", "rocketchat", "googlechat",
+                                          "telegram", "matrix",     "gotify",     "ntfy",
+                                          "pushover", "pagerduty",  "opsgenie"};
+    static const char *const mixed[] = {FLOW, HOOK, TEMPLATE, "https://a.test/message?token=a",
+                                        "https://a.test/api/webhooks/1/a"};
+    const char *any = "https://a.test/?chat_id=1&access_token=a&token=a&user=a&routing_key=a&apiKey=a";
+
+    (void)state;
+    for (size_t n = 0; n < sizeof names / sizeof *names; n++) {
+        for (size_t i = 0; i < sizeof formats / sizeof *formats; i++)
+            assert_no_markup(formats[i], any, false, names[n]);
+        for (size_t i = 0; i < 2 * (sizeof mixed / sizeof *mixed); i++)
+            assert_no_markup(NULL, mixed[i / 2], i % 2, names[n]);
+    }
 }
 
 static void matrix__only_a_retry_has_the_same_transaction(void **state)
@@ -305,7 +373,8 @@ int main(void)
         cmocka_unit_test(format__comes_from_the_shape_of_the_url),
         cmocka_unit_test(upgrade__a_stored_url_keeps_every_member),
         cmocka_unit_test(script__behind_a_new_url_gets_the_members_that_fit),
-        cmocka_unit_test(plain__text_is_whole_and_only_mentions_change),
+        cmocka_unit_test(plain__text_is_whole_and_only_markup_changes),
+        cmocka_unit_test(names__are_text_in_every_format),
         cmocka_unit_test(matrix__only_a_retry_has_the_same_transaction),
         cmocka_unit_test(format__stays_until_it_is_changed),
         cmocka_unit_test(secrets__are_hidden_and_other_words_stay),
