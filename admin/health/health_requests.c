@@ -140,6 +140,8 @@ struct told_faults *health_requests_gather(struct cloud *cloud)
     for (uint32_t i = 0; message && message->head && i < cloud->plan->node_count; i++) {
         uint32_t node = cloud->plan->nodes[i].id;
 
+        if (node == cloud->plan->node_id)
+            node = cloud->env->node_id; /* A reloaded proxy reaches itself only by the ID of its process. */
         if (is_asked(cloud, i))
             rpc_fan_send(&fan, i, node, METHOD_PROXY_FAILURES, 1, message);
     }
