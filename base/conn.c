@@ -125,6 +125,10 @@ static int listener_open(struct env *env, const char *address, bool floating, st
         return error_set(err, -ECANCELED, "the process is stopping");
     int fd = heir_take(address, &bound);
     if (fd < 0)
+        fd = socket_listen(address, floating, &bound, &(struct error) { 0 });
+    if (fd == -EADDRINUSE)   /* As when a reload changes 127.0.0.1 to 0.0.0.0. */
+        heir_release(address);
+    if (fd < 0)
         fd = socket_listen(address, floating, &bound, err);
     if (fd < 0)
         return fd;

@@ -10,7 +10,7 @@
 
 #include "base/conn_private.h"
 
-enum { FIRST_FD = 100 /* Away from what a program expects at low numbers. */ };
+enum { FIRST_FD = 100 /* Away from what a program expects at low numbers. */, LINE_BYTES = sizeof((struct listener *)0)->address + 16 };
 
 static struct listener *listeners;   /* All of the process. */
 static struct {
@@ -36,20 +36,25 @@ void heir_remove(struct listener *listener)
         listener->next->previous = listener->previous;
 }
 
+static bool keep_socket(char *text, int socket, const char *address)
+{
+    int fd = socket >= 0 && address[0] && kept_count < HEIR_MAX ? fcntl(socket, F_DUPFD, FIRST_FD) : -1;
+
+    if (fd < 0)
+        return false;
+    kept[kept_count++] = fd;
+    snprintf(text + strlen(text), LINE_BYTES, "%d %s\n", fd, address);
+    return true;
+}
+
 char *heir_keep(void)
 {
-    size_t capacity = HEIR_MAX * (sizeof listeners->address + 16), size = 0;
-    char  *text = calloc(1, capacity);
+    char *text = calloc(HEIR_MAX, LINE_BYTES);
 
-    for (struct listener *l = listeners; text && l && kept_count < HEIR_MAX; l = l->next) {
-        int fd = l->address[0] ? fcntl(l->pfd.fd, F_DUPFD, FIRST_FD) : -1;
-
-        if (fd < 0)
-            continue;
-        kept[kept_count++] = fd;
-        l->kept = true;
-        size += (size_t)snprintf(text + size, capacity - size, "%d %s\n", fd, l->address);
-    }
+    for (uint32_t i = 0; text && i < inherited_count; i++)   /* Of a start that has failed. */
+        keep_socket(text, inherited[i].fd, inherited[i].address);
+    for (struct listener *l = listeners; text && l; l = l->next)
+        l->kept |= keep_socket(text, l->pfd.fd, l->address);
     return text;
 }
 
@@ -100,6 +105,20 @@ int heir_take(const char *address, struct sockaddr_storage *ret_bound)
         return fd;
     }
     return -1;
+}
+
+void heir_release(const char *address)
+{
+    const char *port = strrchr(address, ':');
+
+    for (uint32_t i = 0; port && i < inherited_count; i++) {
+        const char *held = strrchr(inherited[i].address, ':');
+
+        if (inherited[i].fd < 0 || !held || strcmp(held, port) != 0)
+            continue;
+        close(inherited[i].fd);
+        inherited[i].fd = -1;
+    }
 }
 
 void heir_settle(void)

@@ -11,6 +11,7 @@
 #include "cmd/node/cloud_addresses.h"
 #include "cmd/node/cloud_data.h"
 #include "cmd/node/cloud_events.h"
+#include "cmd/node/cloud_fallback.h"
 #include "admin/cloud_host.h"
 #include "cmd/commands.h"
 #include "cluster/cluster_ca.h"
@@ -206,18 +207,8 @@ static int parse_plan(struct cloud_plan *plan, struct config *config, struct err
 static int check_for_reload(const struct cloud_plan *plan, struct error *err)
 {
     const char *scheme = getenv(RELOAD_VARIABLE);
-    struct tls *tls = NULL;
 
-    if (!scheme || !plan->proxy)
-        return 0;
-    if (plan->https_port && !plan->tls_cert && strcmp(scheme, "https") != 0)
-        return error_set(err, -E_SYNTAX, "https-port requires HTTPS; set tls-cert and tls-key");
-    if (plan->policy_file && access(plan->policy_file, R_OK) != 0)
-        return error_set(err, -errno, "cannot read the policy-file %s", plan->policy_file);
-    if (plan->tls_cert)
-        TRY(tls_new_server(&(struct tls_options) { .cert_file = plan->tls_cert, .key_file = plan->tls_key }, &tls, err));
-    tls_free(tls);
-    return 0;
+    return scheme ? fallback_check_files(plan, strcmp(scheme, "https") == 0, err) : 0;
 }
 
 int cmd_node(int argc, char **argv)
@@ -244,9 +235,9 @@ int cmd_node(int argc, char **argv)
     }
     if (!file)
         return cli_usage(&command, "--config FILE is required");
-    if (config_load(file, &config, &err) != 0 || parse_plan(plan, config, &err) != 0 || (check && check_for_reload(plan, &err) != 0)) {
+    if (fallback_load_config(file, &config, &err) != 0 || parse_plan(plan, config, &err) != 0 || (check && check_for_reload(plan, &err) != 0)) {
         fprintf(stderr, "ringstack node: %s: %s\n", file, err.text);
-        return 2;
+        return cloud_start_fails(err.text) ? cloud_become_next() : 2;
     }
     if (check) {
         printf("%s: configuration is valid\n", file);
@@ -254,12 +245,13 @@ int cmd_node(int argc, char **argv)
         return 0;
     }
     if (!data_check_access(command.name, plan->data))
-        return 1;
+        return cloud_start_fails("the data directory belongs to another user") ? cloud_become_next() : 1;
     cloud_await_addresses(plan);
     umask(077);
     if (mkdir(plan->data, 0700) != 0 && errno != EEXIST) {
-        fprintf(stderr, "ringstack node: cannot make %s: %s\n", plan->data, strerror(errno));
-        return 1;
+        error_set(&err, -errno, "cannot make %s: %s", plan->data, strerror(errno));
+        fprintf(stderr, "ringstack node: %s\n", err.text);
+        return cloud_start_fails(err.text) ? cloud_become_next() : 1;
     }
     status = cloud_run(plan, &(struct cloud_hooks) { 0 });
     config_free(config);   /* The plan borrowed its strings. */

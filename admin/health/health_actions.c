@@ -42,7 +42,7 @@ static const struct action {
         {"socket_path", "lacks a unix socket, since the path of its data directory is too long", "",
          "stop the node, move the data directory to a shorter path, and start it from there", 0, 0},
     [ATTENTION_RESTART] =
-        {"restart", "could not reload, and still runs its previous program and configuration", "",
+        {"restart", "could not reload, and still runs its previous configuration", "",
          "remove the cause, which is before cloud.restart_failed in its log, then run " RELOAD " there", 0,
          0},
     [ATTENTION_FORBIDDEN_CALLS] =

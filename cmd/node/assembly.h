@@ -130,6 +130,12 @@ int cloud_object_cache_start(struct cloud *cloud, struct error *err);
 uint32_t cloud_rpc_id(const struct cloud_plan *plan);
 /* Tells who waits for it: the process before, the service manager. */
 void cloud_is_ready(struct cloud *cloud);
+/* Is the start to be repeated with the previous configuration, by cloud_become_next()? Before listeners are closed. */
+bool cloud_start_fails(const char *why);
+/* Repeats the start in that way if it takes too long. */
+int cloud_limit_start(struct cloud *cloud);
+/* Once the start has succeeded: tells the log and health if it was such a repetition. */
+void cloud_report_fallback(void);
 void cloud_stop_takes_longer(void);              /* Asks the service manager for more time. */
 WAITS bool cloud_succeeded(struct cloud *cloud); /* May this process end, since there is a next one? */
 int cloud_become_next(void);                     /* Returns only when it fails: an exit status. */

@@ -652,6 +652,7 @@ WAITS static void main_task(void *arg)
         if (!cloud->stopping) {
             fprintf(stderr, "ringstack: %s\n", err.text[0] ? err.text : error_text(rc));
             cloud->process->status = cloud->process->status ? cloud->process->status : 1;
+            cloud->process->again = cloud_start_fails(err.text[0] ? err.text : error_text(rc));
         }
         stop(cloud);
         kernel_stop(cloud->env);
@@ -662,6 +663,7 @@ WAITS static void main_task(void *arg)
         data_share_credentials(cloud->plan->data);
     malloc_trim(0);
     cloud_roll_start(cloud);
+    cloud_report_fallback();
     announce(cloud);
     cloud_is_ready(cloud);
 }
@@ -793,12 +795,12 @@ int cloud_run(struct cloud_plan *plan, const struct cloud_hooks *command_hooks)
     }
     if (kernel_new(&options, &cloud.env, &err) != 0 || cloud_loops_new(&cloud, &err) != 0) {
         fprintf(stderr, "ringstack: %s\n", err.text);
-        return 1;
+        return cloud_start_fails(err.text) ? cloud_become_next() : 1;
     }
     kernel_on_signal(cloud.env, SIGTERM, on_signal, &cloud);
     kernel_on_signal(cloud.env, SIGINT, on_signal, &cloud);
     kernel_on_signal(cloud.env, SIGUSR2, on_restart, &cloud);
-    if (env_spawn(cloud.env, "main", main_task, &cloud) != 0)
+    if (env_spawn(cloud.env, "main", main_task, &cloud) != 0 || cloud_limit_start(&cloud) != 0)
         return 1;
     log_gather(true);
     kernel_run(cloud.env);

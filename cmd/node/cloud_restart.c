@@ -19,11 +19,14 @@
 #include <unistd.h>
 
 #include "base/attention.h"
+#include "base/env_kernel.h"
 #include "base/heir.h"
 #include "base/log.h"
 #include "base/rpc_tcp.h"
+#include "base/timer_override.h"
 #include "admin/backup/recover/disaster.h"
 #include "cmd/node/assembly.h"
+#include "cmd/node/cloud_fallback.h"
 #include "cmd/node/cloud_web_ports.h"
 #include "cmd/node/cloud_relay.h"
 #include "admin/health/health_requests.h"
@@ -177,6 +180,56 @@ static int keep_listeners(void)
     return rc;
 }
 
+static void report_failure(int rc, const char *why)
+{
+    char text[2 * ERROR_TEXT_MAX];
+
+    attention_raise(ATTENTION_RESTART, "", why);
+    log_error("cloud.restart_failed", "error=%s why=\"%s\" means=\"the previous configuration stays in use\"", error_name(rc),
+              log_escape(text, sizeof text, why, strlen(why)));
+}
+
+void cloud_report_fallback(void)
+{
+    const char *why = fallback_settle();
+
+    if (why)
+        report_failure(-EINVAL, why);
+}
+
+bool cloud_start_fails(const char *why)
+{
+    bool again = fallback_is_possible();
+
+    /* A listener that is not kept takes its file away, on which the process before this one may still listen. */
+    if ((again || before) && !getenv(HEIR_VARIABLE))
+        keep_listeners();
+    if (again)
+        fallback_choose(why);
+    return again;
+}
+
+/* A start waits without limit for what its settings name, such as the control store. */
+WAITS static void limit_task(void *arg)
+{
+    struct cloud *cloud = arg;
+    uint32_t      limit_s = timer_override_s("reload", START_MS / 1000);
+    char          why[80];
+
+    if (task_sleep(limit_s * NS_PER_S) != 0 || cloud->ready || cloud->stopping)
+        return;
+    snprintf(why, sizeof why, "with the new configuration, the node was not ready within %u s", limit_s);
+    cloud->process->again = cloud_start_fails(why);
+    cloud->stopping = true;
+    cloud_guard_stop(cloud);
+    kernel_stop(cloud->env);
+}
+
+int cloud_limit_start(struct cloud *cloud)
+{
+    return fallback_is_possible() ? env_spawn(cloud->env, "start.limit", limit_task, cloud) : 0;
+}
+
 static bool may_overlap(const struct cloud_plan *plan)
 {
     return plan->proxy && !plan->control && !plan->storage && !plan->compute && plan->node_count > 1 && plan->node_id < TWIN_FIRST / 2;
@@ -233,16 +286,18 @@ WAITS static bool await_successor(struct cloud *cloud, pid_t pid, int fd)
 }
 
 /* A process that has ended cannot go on when the next one refuses its configuration file, so the program is asked first.
- * Its complaint goes to the log. A check that cannot run or does not end refuses nothing. */
-WAITS static bool next_refuses_config(struct cloud *cloud)
+ * Its complaint goes to the log. A check that does not end refuses nothing. */
+WAITS static bool next_refuses_config(struct cloud *cloud, struct error *err)
 {
     static struct program p;
     int64_t               deadline = env_now(cloud->env) + CHECK_MS * NS_PER_MS;
     int                   count = 0, status = 0;
     pid_t                 pid, ended;
 
-    if (program_find(&p) != 0 || !p.argv[1] || strcmp(p.argv[1], "node") != 0)
-        return false;
+    if (program_find(&p) != 0 || access(p.path, X_OK) != 0)
+        return error_set(err, -ENOENT, "the program file cannot be run") != 0;
+    if (!p.argv[1] || strcmp(p.argv[1], "node") != 0)   /* Its options stay, but the files that they name may have changed. */
+        return fallback_check_files(cloud->plan, cloud->process->tls, err) != 0;
     while (p.argv[count])
         count++;
     if (count == ARGUMENTS_MAX)
@@ -253,25 +308,26 @@ WAITS static bool next_refuses_config(struct cloud *cloud)
     int rc = posix_spawn(&pid, p.path, NULL, NULL, p.argv, environ);
     unsetenv(RELOAD_VARIABLE);
     if (rc != 0)
-        return false;
+        return error_set(err, -rc, "the program file cannot be run: %s", error_text(-rc)) != 0;
     while ((ended = waitpid(pid, &status, WNOHANG)) == 0)
         if (env_now(cloud->env) > deadline || task_sleep(LOOK_MS * NS_PER_MS) != 0) {
             kill(pid, SIGKILL);
             waitpid(pid, NULL, WNOHANG);   /* It may hang in a file system. */
             return false;
         }
-    return ended == pid && WIFEXITED(status) && WEXITSTATUS(status) != 0;
+    return ended == pid && status != 0;
 }
 
 bool cloud_succeeded(struct cloud *cloud)
 {
-    pid_t pid = 0;
-    int   fd = -1, rc = await_predecessor();
+    struct error err = { .text = "the next process did not come up" };
+    pid_t        pid = 0;
+    int          fd = -1, rc = await_predecessor();
 
     if (rc != 0 || cloud->stopping)
         return false;
     if (!may_overlap(cloud->plan) || disaster_is_importing(cloud)) {
-        rc = next_refuses_config(cloud) ? -E_SYNTAX : 0;
+        rc = next_refuses_config(cloud, &err) ? -E_SYNTAX : 0;
         if (cloud->stopping)
             return false;
         if (rc == 0)
@@ -286,9 +342,8 @@ bool cloud_succeeded(struct cloud *cloud)
     }
     if (!cloud->process->again)
         heir_drop();
-    attention_note(ATTENTION_RESTART, "", rc, "");
     if (rc != 0)
-        log_error("cloud.restart_failed", "error=%s why=\"the next process did not come up; this one goes on\"", error_name(rc));
+        report_failure(rc, err.text);
     else
         log_info("cloud.restart", "node=%u next=%ld", cloud->plan->node_id, (long)(pid ? pid : getpid()));
     return rc == 0;
@@ -300,6 +355,7 @@ int cloud_become_next(void)
     int                   rc = program_find(&p);
 
     if (rc == 0) {
+        fallback_hand_on();
         execv(p.path, p.argv);
         rc = -errno;
     }
@@ -314,6 +370,7 @@ int cloud_spawn_next(void)
     char                  text[32];
     int                   rc = program_find(&p);
 
+    fallback_hand_on();
     if (rc == 0)
         rc = -posix_spawn(&pid, p.path, NULL, NULL, p.argv, environ);
     if (rc) {

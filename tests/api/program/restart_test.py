@@ -8,12 +8,14 @@ import json
 import os
 import re
 import signal
+import socket
 import subprocess
+import tempfile
 import threading
 import time
 from pathlib import Path
 
-from testkit.cloud import PROGRAM, RANKS, Client, Cloud, Nodes, Process, Report, check, free_base, payload, until
+from testkit.cloud import PASSWORD, PROGRAM, RANKS, Client, Cloud, Nodes, Process, Report, check, free_base, payload, until
 
 RESTARTS = int(os.environ.get('RESTARTS', '3'))
 CLIENTS, ENOUGH = 6, 60
@@ -116,6 +118,77 @@ def in_place():
         check(cloud.log().count('event=cloud.restart ') == RESTARTS, 'restarts in the log')
 
 
+def refused(process, pid=None):
+    """Reloads, and returns what is logged until the reload has failed."""
+    log = Path(process.log)
+    known = len(log.read_text())
+    os.kill(pid or process.process.pid, signal.SIGUSR2)
+    until('the reload fails', lambda: 'event=cloud.restart_failed' in log.read_text()[known:] or not (pid or process.running()), 60)
+    check(pid or process.running(), log.read_text()[known:])
+    return log.read_text()[known:]
+
+
+def health(data):
+    return subprocess.run([PROGRAM, 'health', '--data', data], capture_output=True, text=True).stdout
+
+
+def keeps_previous_settings(top):
+    base, other, config, data = free_base(), free_base(), Path(top, 'node.conf'), top + '/data'
+    Path(top, 'password').write_text(PASSWORD)
+    policy = Path(top, 'policy')
+    policy.write_text('')
+    good = (f'[cluster]\nid = 1\npolicies = replicated-1\n[node 1]\naddress = 127.0.0.1:{base + RANKS + 2}\n'
+            f'[device 0]\nnode = 1\npath = {top}/drive\n[self]\nnode = 1\nroles = control storage proxy\ndata = {data}\n'
+            f'admin-password-file = {top}/password\npolicy-file = {policy}\nport-base = {base}\n')
+    config.write_text(good)
+    node = Process(['node', '--config', str(config)], top + '/log', env={'RINGSTACK_TIMERS': 'reload=10'}).start()
+    try:
+        check(Client(base).login().call('PUT', '/load')[0] == 201)
+        with socket.create_server(('127.0.0.1', other + 1)):
+            for text, why in ((good.replace(f'base = {base}', f'base = {other}'), f'listen on 127.0.0.1:{other + 1}'),
+                              (good + f'http-port = {other + 1}\n', 'http-port: '),
+                              (good + 'listen = 192.0.2.1\n', 'listen on 192.0.2.1'),
+                              (good + 'password-rules = none\n', 'password'),
+                              (good.replace(data, top + '/no/data'), 'cannot make'),
+                              (good + f'[etcd]\nmembers = http://127.0.0.1:{other + 1}\n', '')):
+                config.write_text(text)
+                check(re.search('restart_failed.*' + why, refused(node)))
+                next_ready(node.process)
+                check(Client(base).login().call('GET', '/load')[0] == 204)
+                until('health tells of it', lambda w=why: re.search('could not reload.*' + w, health(data)))
+        config.write_text(good)
+        policy.write_text('{')
+        refused(node)
+        policy.write_text('')
+        # The sockets of the previous address hold the same ports.
+        config.write_text(good + f'listen = 0.0.0.0\nhttp-port = {other + 1}\n')
+        node.process.send_signal(signal.SIGUSR2)
+        next_ready(node.process)
+        socket.create_connection(('127.0.0.2', other + 1)).close()
+        until('health is content', lambda: (said := health(data)) and 'could not reload' not in said)
+    finally:
+        node.stop()
+
+
+def dev_keeps_its_policy(top):
+    policy = Path(top, 'dev-policy')
+    policy.write_text('')
+    with Cloud('--no-compute', '--policy-file', str(policy)) as cloud:
+        policy.write_text('{')
+        cloud.process.process.send_signal(signal.SIGUSR2)
+        until('the reload fails', lambda: 'event=cloud.restart_failed' in cloud.log() or not cloud.process.running())
+        check(cloud.client().call('PUT', '/load')[0] == 201)
+
+
+def proxy_outlives_its_successor(nodes, proxy, pid, config):
+    """The successor has taken over the unix sockets by the time that it fails."""
+    good = Path(config).read_text()
+    Path(config).write_text(good + f'http-port = {nodes.base}\n')
+    check('http-port: ' in refused(proxy, pid))
+    until('health tells of it', lambda: 'node 5 could not reload' in health(nodes.dir + '/node5'), 30)
+    Path(config).write_text(good)
+
+
 def drained(base, proxy):
     """SIGTERM: not ready, still serving for drain-notice seconds, then gone with what was in progress answered."""
     probe, client = Client(base + RANKS - 2), Client(base).login()
@@ -201,6 +274,7 @@ def beside():
             check(proxy.process.wait(60) == 0, 'the first process ended with %r' % proxy.process.returncode)
             others_see(nodes, 5)
             others_see(nodes, 5)
+            proxy_outlives_its_successor(nodes, proxy, pids[-1], config)
             refuses_bad_config(nodes)
             drained(base, pids[-1])
         except BaseException:
@@ -217,6 +291,11 @@ def main():
         in_place()
     with report.test('restart__a_proxy_fails_no_request'):
         beside()
+    with tempfile.TemporaryDirectory(prefix='ringstack-test-') as top:
+        with report.test('restart__settings_that_fail_leave_the_previous_ones_in_use'):
+            keeps_previous_settings(top)
+        with report.test('restart__dev_outlives_a_broken_policy_file'):
+            dev_keeps_its_policy(top)
     report.exit()
 
 
