@@ -320,11 +320,11 @@ static void share_reading(struct drive_monitor *monitor, const struct physical_d
 WAITS static int read_smart(struct drive_monitor *monitor, struct physical_disk disk)
 {
     struct smart_reading reading = {.status.known = false};
-    struct smart_address address = {.type = "auto"};
+    struct smart_address address = {0};
 
     memcpy(address.device, disk.device, sizeof address.device);
-    if (disk.ata) /* Detecting the type can wake the disk. */
-        strcpy(address.type, "sat");
+    /* The type is given where it is known, since detecting it can wake the disk. */
+    snprintf(address.type, sizeof address.type, "%s", disk.ata ? "sat" : "auto");
     int rc = smartctl_read(&monitor->smartctl, &address, &reading);
     if (rc && rc != -ENOENT && rc != -ECANCELED)
         log_warn("device.smart_unread", "disk=\"%s\" code=%s", disk.device, error_name(rc));

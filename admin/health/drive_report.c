@@ -227,7 +227,7 @@ void drive_report_take_smart(struct reported_disk *disk, const struct smart_read
     bool is_test_forgotten = reading->tests_overflow && has_failed_test(&disk->smart);
     disk->smart = reading->status;
     if (is_test_forgotten && !disk->smart.failing[0])
-        strcpy(disk->smart.failing, SMART_EARLIER_TEST_FAILED);
+        memcpy(disk->smart.failing, SMART_EARLIER_TEST_FAILED, sizeof SMART_EARLIER_TEST_FAILED);
     /* A pending sector stops counting once it is written again. */
     if (disk->unreadable_cleared > disk->smart.unreadable)
         disk->unreadable_cleared = disk->smart.unreadable;
@@ -264,8 +264,9 @@ int drive_report_take_members(struct drive_report *report, const struct member_r
         return -ENOMEM;
     /* Addresses shift when a disk is pulled, so the members with a serial number go first. */
     for (uint32_t step = 0; step < 2 * count; step++) {
-        const struct member_reading *now = readings[step % count];
-        struct reported_disk *member = &members[step % count];
+        uint32_t i = step < count ? step : step - count;
+        const struct member_reading *now = readings[i];
+        struct reported_disk *member = &members[i];
 
         if ((now->reading.serial[0] != '\0') != (step < count))
             continue;

@@ -183,6 +183,10 @@ int raid_survey_update_drive(const struct raid_survey *survey, struct drive_repo
 
     if (!drive_report_logical_disk(report))
         return 0;
+    /* A member that has become a drive of its own is not gone. */
+    for (uint32_t i = report->member_count; i-- > 0;)
+        if (json_object_get(survey->plain, report->members[i].is.serial))
+            report->members[i] = report->members[--report->member_count];
     for (const struct reported_disk *disk = report->disks; disk < report->disks + report->disk_count;
          disk++) {
         if (disk->absent || disk->raid == RAID_NONE)

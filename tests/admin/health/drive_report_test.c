@@ -89,7 +89,7 @@ static void wear__is_read_as_each_firmware_counts(void **state)
 {
     enum { NONE = -1 };
     static const struct {
-        uint32_t wanted;
+        uint64_t wanted;
         const char *family, *model, *firmware, *name;
         int id, value, threshold;
         long long raw;
