@@ -311,6 +311,7 @@ struct smart_reading smart_parse(struct slice output)
     reading.asleep = !reading.status.known && count_at(all, "smartctl.exit_status") == EXIT_ASLEEP;
     read_model(all, reading.model);
     reading.raid = reading.has_counts ? RAID_NONE : find_raid(all, reading.model);
+    reading.unreachable &= reading.raid == RAID_NONE; /* A refusal is an answer. */
     copy_member(reading.serial, all, "serial_number");
     json_decref(all);
     return reading;

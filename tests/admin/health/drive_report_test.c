@@ -89,11 +89,10 @@ static void wear__is_read_as_each_firmware_counts(void **state)
 {
     enum { NONE = -1 };
     static const struct {
-        uint64_t wanted;
+        long long wanted;
         const char *family, *model, *firmware, *name;
         int id, value, threshold;
-        long long raw;
-        int indicator;
+        long long raw, indicator;
     } cases[] = {
         {1, PHISON, "KINGSTON SA400S37480G", "", "SSD_Life_Left", 231, 1, 0, 99, NONE},
         {95, PHISON, "KINGSTON SA400S37480G", "", "SSD_Life_Left", 231, 95, 0, 5, NONE},
@@ -139,7 +138,7 @@ static void wear__is_read_as_each_firmware_counts(void **state)
                   "'endurance_used': {'current_percent': %d}, 'ata_smart_attributes': {'table': [{'id': %d, "
                   "'name': '%s', 'value': %d, 'thresh': %d, 'raw': {'value': %lld}}]}, "
                   "'ata_device_statistics': "
-                  "{'pages': [{'table': [{'name': 'Percentage Used Endurance Indicator', '%s': %d}]}]}}",
+                  "{'pages': [{'table': [{'name': 'Percentage Used Endurance Indicator', '%s': %lld}]}]}}",
                   cases[i].family, cases[i].model, cases[i].firmware, guess, cases[i].id, cases[i].name,
                   cases[i].value, cases[i].threshold, cases[i].raw,
                   cases[i].indicator == NONE ? "offset" : "value", cases[i].indicator)
@@ -222,6 +221,7 @@ static void logical_disks__are_told_from_plain_ones(void **state)
     assert_int_equal(raid_of(RAID_NONE, parse("{'scsi_vendor': 'DELL', 'scsi_product': 'PERC H730P'}")),
                      RAID_OTHER);
     assert_int_equal(raid_of(RAID_NONE, read_sample("raid-refused")), RAID_OTHER);
+    assert_false(read_sample("raid-refused").unreachable);
     assert_int_equal(
         raid_of(RAID_NONE, parse("{'model_name': 'HP LOGICAL VOLUME', 'smart_status': {'passed': true}}")),
         RAID_CCISS);
