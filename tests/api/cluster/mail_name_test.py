@@ -43,7 +43,7 @@ with tempfile.NamedTemporaryFile() as hosts:
     with Cloud('--no-compute') as cloud:
         check(alerts('set', '--mail', 'a@shop.test', '--from', 'b@shop.test', '--smtp', url, '--plain').returncode == 0)
         for name, lines, wanted in CASES:
-            with report.test(f'{name} with the hosts {lines!r} greets as {wanted}'):
+            with report.test(f'the machine {name} with the hosts {lines!r} greets as {wanted}'):
                 socket.sethostname(name)
                 Path(hosts.name).write_text(lines)
                 check(greeting() == wanted)

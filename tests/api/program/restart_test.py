@@ -150,7 +150,7 @@ def keeps_previous_settings(top):
                               (good + 'listen = 192.0.2.1\n', 'listen on 192.0.2.1'),
                               (good + 'password-rules = none\n', 'password'),
                               (good.replace(data, top + '/no/data'), 'cannot make'),
-                              (good + f'[etcd]\nmembers = http://127.0.0.1:{other + 1}\n', '')):
+                              (good + f'[etcd]\nmembers = http://127.0.0.1:{other + 1}\n', 'not ready within 10 s')):
                 config.write_text(text)
                 check(re.search('restart_failed.*' + why, refused(node)))
                 next_ready(node.process)
