@@ -21,6 +21,7 @@
 
 enum {
     SEAL_BYTES = sizeof SEAL_START + ACTIVITY_ID_CHARS + 1 + ACTIVITY_ID_CHARS,
+    ID_TIME_CHARS = 14, /* An ID begins with microseconds since 1970. */
     NAME_BYTES = 48,
     LINE_BYTES_MAX = 64 * 1024,
     FREE_PERCENT_MIN = 10,
@@ -112,6 +113,20 @@ static const char *id_of_line(struct slice line)
     bool entry = line.size >= strlen(LINE_START) + ACTIVITY_ID_CHARS && slice_starts(line, SLICE(LINE_START));
 
     return entry ? (const char *)line.data + strlen(LINE_START) : NULL;
+}
+
+/* Gives the lowest ID of the segment, a blank and its highest ID, within 'seal'. NULL: it has no seal. */
+static const char *read_seal(const struct segments *s, uint64_t number, char seal[SEAL_BYTES + 1])
+{
+    off_t size = segment_size(s, number);
+
+    memset(seal, 0, SEAL_BYTES + 1);
+    /* The newest segment has no seal of its own, but may end in a copied one. */
+    if (number == s->newest || size < SEAL_BYTES ||
+        segment_read(s, number, (uint64_t)size - SEAL_BYTES, seal, SEAL_BYTES) != SEAL_BYTES ||
+        !slice_starts(slice_str(seal), SLICE(SEAL_START)))
+        return NULL;
+    return seal + strlen(SEAL_START);
 }
 
 /* --- Writing. --- */
@@ -275,8 +290,9 @@ static int read_lines(const struct segments *s, struct activity_cursor *cursor, 
     if (cursor->segment < s->oldest || cursor->segment > s->newest ||
         cursor->offset > (uint64_t)segment_size(s, cursor->segment))
         *cursor = (struct activity_cursor){.segment = s->oldest};
-    for (;; *cursor = (struct activity_cursor){.segment = cursor->segment + 1}) {
-        ssize_t got = segment_read(s, cursor->segment, cursor->offset, data, ACTIVITY_BATCH_BYTES);
+    for (size_t room = ACTIVITY_BATCH_BYTES;;
+         *cursor = (struct activity_cursor){.segment = cursor->segment + 1}) {
+        ssize_t got = segment_read(s, cursor->segment, cursor->offset, data, room);
 
         if (got < 0)
             return (int)got;
@@ -288,8 +304,9 @@ static int read_lines(const struct segments *s, struct activity_cursor *cursor, 
         text_add(lines, slice_of(data, size));
         /* A whole batch without a newline is damage, and is passed over. */
         cursor->offset += !size && got == ACTIVITY_BATCH_BYTES ? (size_t)got : size;
-        if (size || got == ACTIVITY_BATCH_BYTES || cursor->segment >= s->newest)
+        if ((size_t)got == room || cursor->segment >= s->newest)
             return lines->failed ? -ENOMEM : 0;
+        room -= size;
     }
 }
 
@@ -312,6 +329,18 @@ int activity_read(const char *directory, enum activity_stream stream, struct act
 
 /* --- Expiry. --- */
 
+/* A file has the machine's time, and its IDs have cluster time. Either can be wrong, so both must be old. */
+static bool has_recent_id(const struct segments *s, uint64_t number, int64_t before_s)
+{
+    char seal[SEAL_BYTES + 1], highest[ID_TIME_CHARS + 1];
+    const char *lowest = read_seal(s, number, seal);
+
+    if (!lowest)
+        return false;
+    snprintf(highest, sizeof highest, "%.*s", ID_TIME_CHARS, lowest + ACTIVITY_ID_CHARS + 1);
+    return strtoll(highest, NULL, 16) / 1000000 >= before_s;
+}
+
 /* The newest segment stays, since its number is what cursors go by. */
 static int expire_streams(const char *directory, void *before_s)
 {
@@ -327,7 +356,7 @@ static int expire_streams(const char *directory, void *before_s)
         for (; s.oldest < s.newest; s.oldest++) {
             if (fstatat(dirfd(s.directory), segment_name(&s, s.oldest, name), &st, 0) != 0)
                 continue;
-            if (st.st_mtime >= *(int64_t *)before_s)
+            if (st.st_mtime >= *(int64_t *)before_s || has_recent_id(&s, s.oldest, *(int64_t *)before_s))
                 break;
             unlinkat(dirfd(s.directory), name, 0);
         }
@@ -427,19 +456,13 @@ static bool wants_ids(const struct activity_query *query, const json_t *page, co
            strncmp(highest, id_at(page, query->limit - 1), ACTIVITY_ID_CHARS) > 0;
 }
 
-/* The newest segment has no seal of its own, but may end in a copied one. */
 static bool wants_segment(const struct activity_query *query, const json_t *page, const struct segments *s,
                           uint64_t number)
 {
-    off_t size = segment_size(s, number);
-    char seal[SEAL_BYTES + 1] = "";
-    const char *lowest = seal + strlen(SEAL_START);
+    char seal[SEAL_BYTES + 1];
+    const char *lowest = read_seal(s, number, seal);
 
-    if (number == s->newest || size < SEAL_BYTES ||
-        segment_read(s, number, (uint64_t)size - SEAL_BYTES, seal, SEAL_BYTES) != SEAL_BYTES ||
-        !slice_starts(slice_str(seal), SLICE(SEAL_START)))
-        return true;
-    return wants_ids(query, page, lowest, lowest + ACTIVITY_ID_CHARS + 1);
+    return !lowest || wants_ids(query, page, lowest, lowest + ACTIVITY_ID_CHARS + 1);
 }
 
 /* Parsing is slow, so most lines are turned down by their text. */

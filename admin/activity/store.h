@@ -36,14 +36,15 @@ int activity_append_copy(const char *directory, uint32_t node, struct slice line
 
 bool activity_has_room(const char *directory); /* For another segment of changes. */
 
-/* Removes the segments of all streams and copies that were last written before this Unix time. */
+/* Removes the segments of all streams and copies that have nothing from this Unix time on. */
 int activity_expire(const char *directory, int64_t before_s);
 
 struct activity_cursor {
     uint64_t segment, offset;
 };
-/* Adds the next whole lines of the stream to 'lines', as ASCII, and moves the cursor behind them. A cursor that names
- * no place begins at the oldest line, and '*ret_missed' says whether its segment has been removed. */
+/* Adds the next whole lines of the stream to 'lines', as ASCII and up to a batch, and moves the cursor behind them.
+ * A cursor that names no place begins at the oldest line, and '*ret_missed' says whether its segment
+ * has been removed. */
 int activity_read(const char *directory, enum activity_stream stream, struct activity_cursor *cursor,
                   struct text *lines, bool *ret_missed);
 

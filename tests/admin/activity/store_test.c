@@ -151,6 +151,24 @@ static void changes__leave_only_by_their_age(void **state)
     assert_int_equal(activity_append(*state, ACTIVITY_CHANGES, line), 0);
 }
 
+/* The machine's clock was in 1970 while cluster time was right. */
+static void changes__outlast_a_wrong_time_of_their_file(void **state)
+{
+    const struct timespec old[2] = {{.tv_sec = 1000}, {.tv_sec = 1000}};
+    const int64_t made_s = 1900000000;
+    char line[64];
+
+    snprintf(line, sizeof line, "{\"id\":\"%014llx0000100001\"}\n", (long long)made_s * 1000000);
+    assert_int_equal(activity_append(*state, ACTIVITY_CHANGES, slice_str(line)), 0);
+    fill(*state, "changes", 1);
+    append(*state, ACTIVITY_CHANGES, 1, 1, 0);
+    assert_int_equal(utimensat(AT_FDCWD, segment_path(*state, "changes", 1), old, 0), 0);
+    assert_int_equal(activity_expire(*state, made_s), 0);
+    assert_int_equal(access(segment_path(*state, "changes", 1), F_OK), 0);
+    assert_int_equal(activity_expire(*state, made_s + 1), 0);
+    assert_int_not_equal(access(segment_path(*state, "changes", 1), F_OK), 0);
+}
+
 static void copy__of_one_node_pushes_out_no_other(void **state)
 {
     const struct slice line = SLICE("{\"id\":\"000000000000000000000001\"}\n");
@@ -236,6 +254,26 @@ static void cursor__reads_each_whole_line_once(void **state)
     assert_int_equal(count_next_lines(*state, &cursor), 1404);
 }
 
+/* The senders take a short read for the end of the log. */
+static void cursor__gives_a_short_batch_only_at_the_end(void **state)
+{
+    struct activity_cursor cursor = {0};
+    size_t size, total = 0;
+
+    for (int i = 0; i < 10; i++)
+        append(*state, ACTIVITY_CHANGES, 200 * i, 180, 1200);
+    do {
+        struct text lines = {.limit = 2 * (size_t)ACTIVITY_BATCH_BYTES};
+
+        assert_int_equal(activity_read(*state, ACTIVITY_CHANGES, &cursor, &lines, &(bool){false}), 0);
+        total += size = lines.size;
+        assert_in_range(size, 0, ACTIVITY_BATCH_BYTES);
+        text_done(&lines);
+    } while (size > ACTIVITY_BATCH_BYTES / 2);
+    assert_true(total > 2 * (size_t)ACTIVITY_SEGMENT_BYTES);
+    assert_int_equal(count_next_lines(*state, &cursor), 0);
+}
+
 static void sample__keeps_its_meaning(void **state)
 {
     const char *directory = "tests/compat/activity", *project = "5d41402abc4b2a76b9719d911017c592";
@@ -264,11 +302,13 @@ int main(void)
         TEST(search__gives_the_newest_matches_once_in_any_order_of_writing),
         TEST(stream__keeps_its_bound_and_pushes_out_no_other),
         TEST(changes__leave_only_by_their_age),
+        TEST(changes__outlast_a_wrong_time_of_their_file),
         TEST(copy__of_one_node_pushes_out_no_other),
         TEST(seal__has_the_range_of_ids_in_any_order_of_writing),
         TEST(search__skips_a_segment_by_its_seal),
         TEST(line__that_is_cut_short_harms_no_other),
         TEST(cursor__reads_each_whole_line_once),
+        TEST(cursor__gives_a_short_batch_only_at_the_end),
         cmocka_unit_test(sample__keeps_its_meaning),
     };
 
