@@ -5,9 +5,9 @@
 #include "admin/usage/ledger.h"
 #include "admin/usage/levels.h"
 #include "base/http/sent.h"
+#include "base/http/subject.h"
 #include "base/json.h"
 #include "base/log.h"
-#include "base/schedule/flow_report.h"
 #include "base/timer_override.h"
 #include "cluster/version.h"
 
@@ -27,16 +27,13 @@ struct metering {
 
 /* --- Requests. --- */
 
-/* The bucket's project pays, but not for the requests that it refuses to others. */
-static struct slice find_payer(struct env *env, const struct http_request *rq)
+/* The bucket's project pays, but not for an answer that a stranger can get of a private bucket. */
+static struct slice find_payer(const struct http_request *rq)
 {
     int status = http_reply_status(rq);
-    const char *owner, *bucket;
+    struct slice owner = slice_str(http_subject_of(rq).payer);
 
-    if (status != 401 && status != 403 && task_flow().subject && env->usage &&
-        flow_usage_find_name(env, task_flow().subject, &owner, &bucket))
-        return slice_str(owner);
-    return rq->project;
+    return owner.size && (status < 400 || status == 404) ? owner : rq->project;
 }
 
 static void add_amount(json_t *project, const char *meter, double more)
@@ -50,7 +47,7 @@ void metering_count_request(struct cloud_loop *loop, struct http_request *rq)
 {
     struct metering *m = loop->cloud->services->metering;
     size_t index = (size_t)(loop - loop->cloud->loop);
-    struct slice payer = find_payer(loop->env, rq);
+    struct slice payer = find_payer(rq);
     struct identity_project names;
 
     if (!m || m->served[index].closed || !payer.size || http_reply_status(rq) >= 500)

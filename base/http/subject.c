@@ -18,6 +18,7 @@ void http_subject_set(struct http_request *rq, struct http_subject subject)
     keep(rq, &kept->name, subject.name);
     keep(rq, &kept->project, subject.project);
     keep(rq, &kept->caller, subject.caller);
+    keep(rq, &kept->payer, subject.payer);
 }
 
 struct http_subject http_subject_of(const struct http_request *rq)

@@ -18,3 +18,13 @@ void subject_set_account(struct http_request *rq, struct slice account)
     http_subject_set(rq,
                      (struct http_subject){.project = project.size ? arena_str(&rq->arena, project) : ""});
 }
+
+void subject_set_payer(struct http_request *rq, struct slice account)
+{
+    struct slice project = account_project_id(account);
+
+    /* A large object can open its container once for each segment. */
+    if (rq->state && !slice_equal(project, slice_str(http_subject_of(rq).payer)))
+        http_subject_set(rq,
+                         (struct http_subject){.payer = project.size ? arena_str(&rq->arena, project) : ""});
+}

@@ -8,6 +8,8 @@ struct env;
 struct http_request;
 
 void subject_set_account(struct http_request *rq, struct slice account);
+/* The account's project pays for the request (admin/usage). An empty account takes that back. */
+void subject_set_payer(struct http_request *rq, struct slice account);
 /* Makes the bucket the subject of the request's flow (base/schedule/flow_usage.h). */
 void subject_charge_bucket(struct env *env, struct slice account, struct slice bucket);
 

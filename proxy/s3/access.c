@@ -500,6 +500,7 @@ int s3_bucket_find(struct s3_call *c, struct slice name, bool fresh, struct cont
     if (rc == 0 && own) {
         s3_log_bucket(c, container);
         subject_charge_bucket(object_service_env(c->os), container->account, container->name);
+        subject_set_payer(c->rq, container->account);
     }
     if (rc == -ENOENT)
         return s3_error(c, S3_NO_SUCH_BUCKET);

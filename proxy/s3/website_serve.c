@@ -10,6 +10,7 @@
 #include "base/http/forwarded.h"
 #include "base/http/site.h"
 #include "base/words.h"
+#include "proxy/aws/subject.h"
 #include "proxy/s3/website.h"
 
 static const struct s3_operation page_operation = {.name = "GetWebsitePage",
@@ -150,8 +151,10 @@ WAITS static int read_website(struct s3_call *c, bool fresh, struct slice *ret_d
     struct slice document = container_document(container, S3_DOC_WEBSITE);
     *ret_document = arena_dup(c->arena, document);
     container_unref(container);
-    if (document.size == 0)
+    if (document.size == 0) {
+        subject_set_payer(c->rq, SLICE_NONE); /* Anybody can get this answer of a private bucket. */
         return s3_error(c, S3_NO_SUCH_WEBSITE_CONFIGURATION);
+    }
     if (!ret_document->data)
         return -ENOMEM;
     if (website_parse(c->arena, *ret_document, ret, &c->err) != 0)

@@ -337,6 +337,7 @@ int call_container(struct call *c, struct slice account, struct slice name, cons
         subject_charge_bucket(object_service_env(c->os), container->account, container->name);
     if (slice_equal(name, c->container) && slice_equal(account, c->account)) {
         struct slice quoted = etag_setting(container);
+        subject_set_payer(c->rq, account);
         c->container_quotes = !quoted.size ? QUOTES_UNSET : header_true(quoted) ? QUOTES_ON : QUOTES_OFF;
     }
     *ret_container = container;

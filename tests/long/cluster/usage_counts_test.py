@@ -82,6 +82,16 @@ def test_counts(cloud, password):
         check(least - 3 < seconds < time.monotonic() - began + 1 and amounts['requests'] == 11, (least, amounts))
 
 
+def test_payer(cloud):
+    with report.test("a read of a link counts for the link's project, whatever other bucket it opens"):
+        admin, demo = cloud.client(), 'AUTH_' + project(cloud, 'demo')['id']
+        link = {'X-Symlink-Target': 'box/a', 'X-Symlink-Target-Account': demo}
+        check(admin.call('PUT', '/box')[0] == admin.call('PUT', '/box/link', b'', link)[0] == 201)
+        check(len(admin.call('GET', '/box/link')[2]) == 4 * MIB)
+        until_seen('the bytes', lambda: project(cloud, 'admin')['amounts'],
+                   lambda amounts: amounts.get('sent', 0) * GIB > 4 * MIB, 15)
+
+
 def test_prices(cloud):
     admin = Api(cloud, rank=11)
     with report.test('prices give costs, and hold from their month on'):
@@ -116,6 +126,7 @@ def main():
     with Cloud() as cloud:
         password = demo_password(cloud)
         test_counts(cloud, password)
+        test_payer(cloud)
         test_prices(cloud)
         test_deleted_project(cloud)
     report.exit()

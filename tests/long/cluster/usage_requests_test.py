@@ -104,6 +104,11 @@ with Lab() as lab:
         demo.put_bucket_policy(Bucket='box', Policy=json.dumps({'Version': '2012-10-17', 'Statement': [
             {'Effect': 'Allow', 'Principal': '*', 'Action': 's3:GetObject', 'Resource': 'arn:aws:s3:::box/*'}]}))
         counts.expect(demo=(2, MIB), admin=(1, 0))
+    with report.test("a stranger's malformed request does not count for the owner"):
+        check(get(connection, '/box/small', Authorization='AWS4-HMAC-SHA256 x')[0] == 400)
+        admin.list_buckets()
+        demo.list_buckets()
+        counts.expect(demo=(1, 0), admin=(1, 0))
     with report.test("a request on a kept connection does not count for the bucket of the one before"):
         nobody = http.client.HTTPConnection('127.0.0.1', c.base + 1)
         until_seen('it is public', lambda: get(nobody, '/box/small'), lambda seen: seen == (200, MIB))
