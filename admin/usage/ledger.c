@@ -18,6 +18,18 @@ static struct control_compare still_writer(const struct ledger *l)
         .kind = CONTROL_IF_MOD_REVISION, .key = SLICE(USAGE_HEAD_KEY), .revision = l->revision};
 }
 
+/* Of what this process has measured or counted. Nothing is ever taken off a sum, so no sum is negative either. */
+static bool has_sound_amounts(const json_t *project)
+{
+    const char *meter;
+    json_t *amount;
+
+    json_object_foreach(json_object_get(project, "amounts"), meter, amount)
+        if (!json_is_number(amount) || json_number_value(amount) < 0)
+            return false;
+    return true;
+}
+
 /* --- Levels. --- */
 
 /* Books a project's old levels up to the meter, and stores the new ones. Either may be NULL. */
@@ -29,8 +41,9 @@ WAITS static int try_settle(struct ledger *l, const char *id, const json_t *old,
         still_writer(l)};
     uint32_t failed = 0;
     json_t *day;
-    int rc = json_record_get(l->control, only_if[0].key, &day, &only_if[0].revision);
 
+    assert((old || new) && l->writer == l->env->node_id);
+    int rc = json_record_get(l->control, only_if[0].key, &day, &only_if[0].revision);
     if (rc)
         return rc;
     day = usage_record_named(day, new ? new : old);
@@ -79,6 +92,7 @@ WAITS static int book_changes(struct ledger *l)
 
     json_object_foreach_safe(now, next, id, project) {
         const json_t *old = json_object_get(l->held, id);
+        assert(has_sound_amounts(project));
         if (json_object_size(json_object_get(project, "amounts")) == 0)
             json_object_del(now, id);
         else if (is_unchanged(old, project))
@@ -127,6 +141,7 @@ WAITS static int open_day(struct ledger *l)
     if (json_array_append_new(days, json_integer(l->time.day)))
         rc = -ENOMEM;
     while (rc == 0 && json_array_size(days) > LEDGER_DAYS_KEPT) {
+        assert(json_integer_value(json_array_get(days, 0)) != l->time.day);
         rc = erase_day(l, json_integer_value(json_array_get(days, 0)));
         json_array_remove(days, 0);
     }
@@ -164,6 +179,7 @@ WAITS static int write_head(struct ledger *l, int64_t now)
     uint64_t revision;
     int rc = -ENOMEM;
 
+    assert(ledger_time_is_sound(&l->time) && now >= l->written_before);
     if (text)
         rc = control_txn(
             l->control, &only_if, 1,
@@ -237,6 +253,7 @@ void ledger_count(struct ledger *l, const json_t *projects)
     if (!l->counts)
         l->counts = json_object();
     json_object_foreach((json_t *)projects, id, project) {
+        assert(has_sound_amounts(project));
         json_t *sums = usage_record_named(json_incref(json_object_get(l->counts, id)), project);
         amounts_add(json_object_get(sums, "amounts"), json_object_get(project, "amounts"), 1);
         json_object_set_new(l->counts, id, sums);
@@ -286,6 +303,7 @@ WAITS static int flush_into(struct ledger *l, int64_t day)
 
     if (rc || json_object_size(l->counts) == 0)
         return rc;
+    assert(json_object_size(l->batch) == 0);
     json_decref(l->batch);
     l->batch = l->counts;
     l->counts = NULL;

@@ -20,6 +20,14 @@ struct ledger_time ledger_time_begin(int64_t wall)
                                 .follows = true};
 }
 
+bool ledger_time_is_sound(const struct ledger_time *t)
+{
+    /* The date is at the next midnight while the day is being closed. */
+    bool in_day = t->date / LEDGER_DAY_MS == t->day || (t->date - 1) / LEDGER_DAY_MS == t->day;
+
+    return t->meter > 0 && t->date > 0 && in_day;
+}
+
 static int64_t skew_of(const struct ledger_time *t)
 {
     return t->wall - t->date - t->due;
@@ -85,6 +93,7 @@ bool ledger_time_advance(struct ledger_time *t)
 {
     int64_t rest = (t->day + 1) * LEDGER_DAY_MS - t->date, part = t->due < rest ? t->due : rest;
 
+    assert(ledger_time_is_sound(t));
     if (part > 0) {
         t->meter += part;
         t->date += part;
@@ -95,6 +104,7 @@ bool ledger_time_advance(struct ledger_time *t)
 
 void ledger_time_next_day(struct ledger_time *t)
 {
+    assert(must_follow(t) || t->date == (t->day + 1) * LEDGER_DAY_MS);
     if (must_follow(t)) {
         t->date += t->skew;
         t->skew = t->skewed = 0;

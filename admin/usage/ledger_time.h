@@ -25,6 +25,8 @@ struct ledger_time {
 };
 
 struct ledger_time ledger_time_begin(int64_t wall);
+/* The date lies in the open day. A stored time may be damaged, and the other functions need a sound one. */
+bool ledger_time_is_sound(const struct ledger_time *t);
 /* By the monotonic clock, between 'least' and 'most' have passed since t->wall. Adds the time to t->due. */
 void ledger_time_pass(struct ledger_time *t, int64_t wall, int64_t least, int64_t most);
 /* Moves what is due to the meter, up to the end of the day. True: the day is over. */

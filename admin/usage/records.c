@@ -1,6 +1,7 @@
 /* admin/usage/records.c - see records.h. Also reads a month. */
 #include "admin/usage/records.h"
 
+#include <assert.h>
 #include <stdio.h>
 
 #include "admin/json_record.h"
@@ -13,6 +14,7 @@ void amounts_add(json_t *sums, const json_t *amounts, double factor)
     const char *meter;
     json_t *amount;
 
+    assert(factor > 0);
     json_object_foreach((json_t *)amounts, meter, amount)
         json_object_set_new(
             sums, meter,
@@ -36,7 +38,7 @@ int usage_head_read(struct control *control, struct usage_head *ret)
                                      .follows = json_is_true(json_object_get(j, "follows"))};
     ret->writer = (uint32_t)json_number_of(j, "writer");
     json_decref(j);
-    return rc ? rc : ret->time.meter ? 0 : -ENOENT;
+    return rc == 0 && !ledger_time_is_sound(&ret->time) ? -ENOENT : rc;
 }
 
 json_t *usage_head_json(const struct ledger_time *t, uint32_t writer)

@@ -1,6 +1,7 @@
 /* admin/usage/report.c - see report.h. */
 #include "admin/usage/report.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -94,12 +95,15 @@ json_t *usage_report(int32_t month, const struct ledger_month *read, const json_
 {
     char name[DATE_TEXT_MAX], since[DATE_TEXT_MAX], until[TIME_ISO_MAX];
     json_t *by_id = json_object(), *total = json_object(), *projects, *record;
-    const char *date, *id;
+    const char *date, *id, *previous = "";
     bool whole = total != NULL;
 
-    json_object_foreach(read->days, date, projects)
+    json_object_foreach(read->days, date, projects) {
+        assert(strcmp(previous, date) < 0);
+        previous = date;
         json_object_foreach(projects, id, record)
             whole &= add_day(by_id, date, id, record, prices);
+    }
     projects = whole ? list_projects(by_id, prices, total) : NULL;
     time_iso((uint64_t)read->until_ms * 1000, until);
     json_t *report =
