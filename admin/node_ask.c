@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/change.h"
 #include "base/json.h"
 #include "admin/services.h"
 #include "cluster/members/access.h"
@@ -11,8 +12,8 @@
 
 enum { NODES_AT_ONCE = 32 };
 
-WAITS static int run_here(struct cloud *cloud, const char *name, json_t *request, json_t **ret_answer,
-                          struct error *err)
+WAITS static int run_here(struct cloud *cloud, const char *name, bool passed_on, json_t *request,
+                          json_t **ret_answer, struct error *err)
 {
     const struct admin_call *call =
         admin_find(cloud->services->calls, ADMIN_RPC, SLICE_NONE, slice_str(name));
@@ -22,7 +23,11 @@ WAITS static int run_here(struct cloud *cloud, const char *name, json_t *request
     if (!call)
         return error_set(err, -ENOSYS, "no such call");
     int rc = admin_check(call, ADMIN_RPC, request, err);
-    return rc ? rc : call->run(cloud, request, ret_answer, err);
+    if (rc)
+        return rc;
+    if (passed_on && cloud->services->run_passed_on && strcmp(call->method, "POST") == 0)
+        return cloud->services->run_passed_on(cloud, call, request, ret_answer, err);
+    return call->run(cloud, request, ret_answer, err);
 }
 
 /* --- Between nodes --- */
@@ -56,7 +61,7 @@ WAITS static int handle_call(void *ctx, const struct rpc_request *request, struc
     int rc = take_json(request->message, &json, err);
 
     if (rc == 0)
-        rc = run_here(ctx, ((const Rs__NodeCall *)request->message->head)->name, json, &answer, err);
+        rc = run_here(ctx, ((const Rs__NodeCall *)request->message->head)->name, true, json, &answer, err);
     if (rc == 0)
         rc = put_call(reply, "", answer);
     json_decref(json);
@@ -69,7 +74,7 @@ WAITS static int handle_top(void *ctx, const struct rpc_request *request, struct
                             struct error *err)
 {
     json_t *json = json_pack("{s:b}", "tenants", (request->roles & TOP_TENANT_ROLES) != 0), *answer = NULL;
-    int rc = json ? run_here(ctx, "top", json, &answer, err) : -ENOMEM;
+    int rc = json ? run_here(ctx, "top", true, json, &answer, err) : -ENOMEM;
 
     if (rc == 0)
         rc = put_call(reply, "", answer);
@@ -93,6 +98,16 @@ bool node_answers(const struct cloud *cloud, uint32_t node)
     return view && (node == cloud->plan->node_id || view->up);
 }
 
+static void take_changes(json_t *answer)
+{
+    const json_t *report = json_object_get(answer, NODE_ASK_CHANGES);
+    struct change_watcher *watcher = change_watcher();
+
+    if (report && watcher)
+        watcher->adopt(watcher, report);
+    json_object_del(answer, NODE_ASK_CHANGES);
+}
+
 WAITS static int call_node(struct cloud *cloud, json_int_t node, uint16_t method, const char *name,
                            int64_t timeout_ms, const json_t *request, json_t **ret_answer, struct error *err)
 {
@@ -103,6 +118,8 @@ WAITS static int call_node(struct cloud *cloud, json_int_t node, uint16_t method
                       env_now(cloud->env) + timeout_ms * NS_PER_MS, &reply, err);
     if (rc == 0)
         rc = take_json(reply, ret_answer, err);
+    if (rc == 0)
+        take_changes(*ret_answer);
     rpc_message_unref(reply);
     rpc_message_unref(message);
     if (rc == -ENOSYS || rc == -E_FORBIDDEN)
@@ -115,7 +132,7 @@ int node_ask(struct cloud *cloud, json_int_t node, const char *name, int64_t tim
              json_t **ret_answer, struct error *err)
 {
     if (node == cloud->plan->node_id)
-        return run_here(cloud, name, request, ret_answer, err);
+        return run_here(cloud, name, false, request, ret_answer, err);
     if (node > UINT32_MAX || !cluster_is_member(cloud->plan, (uint32_t)node))
         return error_set(err, -ENOENT, "there is no node %lld", node);
     if (!node_answers(cloud, (uint32_t)node))

@@ -6,6 +6,9 @@
 
 struct rpc;
 
+/* The member of an answer with the records that the call has changed. It goes to the asker's watcher (base/change.h). */
+#define NODE_ASK_CHANGES "changed_records"
+
 /* Before calls may come in. */
 void node_calls_init(struct cloud *cloud, struct rpc *rpc);
 

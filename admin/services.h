@@ -52,6 +52,9 @@ struct services {
     WAITS int (*write_credentials)(struct cloud *cloud, struct error *err);
     /* Reads the shared secrets and the CAs of this proxy again, and writes the files that carry them. */
     WAITS int (*reload_secrets)(struct cloud *cloud, struct error *err);
+    /* Runs a POST of another node, so that the activity log learns what it changes. */
+    WAITS int (*run_passed_on)(struct cloud *cloud, const struct admin_call *call, const json_t *request,
+                               json_t **ret_answer, struct error *err);
     bool replacing_secrets; /* A step of secrets_node.c runs, or a new CA is made. */
 
     /* Each is private to the file of its name, and NULL until that has started it. */

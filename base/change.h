@@ -9,17 +9,21 @@
 
 #include "base/slice.h"
 
+struct json_t;
+
 /* Everything is borrowed for the call, and may hold secrets: the watcher chooses what to show. */
 struct record_change {
     struct slice kind, id; /* "user" and its ID. Without a kind, 'id' is a key of the control store. */
     const ProtobufCMessage *before, *after;         /* With a kind. NULL: the record does not exist then. */
-    const struct slice *bytes_before, *bytes_after; /* The same without a kind. */
+    const struct slice *bytes_before, *bytes_after; /* The same without a kind; or with one, as JSON. */
     const char *reader_of; /* Not NULL: nothing changes, but this user's secret in 'before' is read. */
 };
 
 struct change_watcher {
     void (*propose)(struct change_watcher *watcher, const struct record_change *change);
     void (*settle)(struct change_watcher *watcher, bool happened);
+    /* Takes the records that another node has changed for this task, as that node's watcher gave them. */
+    void (*adopt)(struct change_watcher *watcher, const struct json_t *report);
     /* Is the present value of this key worth a read of the control store? */
     bool (*shows_key)(struct slice key);
 };

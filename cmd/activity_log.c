@@ -18,6 +18,8 @@ static void print_settings(const json_t *settings)
     printf("%-8s %lld days\n", "keep", number_of(settings, "keep_days"));
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         printf("%-8s %s\n", names[i], string_of(settings, names[i])[0] ? string_of(settings, names[i]) : "-");
+    if (string_of(settings, "syslog_cert")[0])
+        printf("the syslog server gets the certificate in %s\n", string_of(settings, "syslog_cert"));
     if (!string_of(settings, "target")[0])
         puts("the log goes to a target after 'ringstack protect start TARGET --all'");
 }
@@ -31,12 +33,14 @@ static int run_show(int argc, char **argv)
 
 static int run_set(int argc, char **argv)
 {
-    const char *syslog = NULL, *webhook = NULL, *webhook_file = NULL, *ca = NULL;
+    const char *syslog = NULL, *webhook = NULL, *cert = NULL, *webhook_file = NULL, *ca = NULL;
     uint64_t days = 0;
     const struct cli_option options[] = {
         {"keep-days", CLI_U64, "N", "how long entries are kept (default: 365)", &days, 1, ACTIVITY_DAYS_MAX},
         {"syslog", CLI_STRING, "URL", "forward entries to tls://HOST[:PORT] or tcp://HOST[:PORT]", &syslog, 0,
          0},
+        {"syslog-cert", CLI_STRING, "PATH",
+         "a file on every proxy with a client certificate and its key, in PEM", &cert, 0, 0},
         {"webhook", CLI_STRING, "URL", "post entries there as JSON", &webhook, 0, 0},
         {"webhook-file", CLI_STRING, "FILE", "a file with that URL; '-' is standard input", &webhook_file, 0,
          0},
@@ -53,10 +57,11 @@ static int run_set(int argc, char **argv)
         return status;
     if (webhook && webhook_file)
         return cli_usage(&c.command, "give --webhook or --webhook-file, not both");
-    if (!days && !syslog && !webhook && !webhook_file && !ca)
+    if (!days && !syslog && !cert && !webhook && !webhook_file && !ca)
         return cli_usage(&c.command, "give a setting to change");
     json_t *request = json_pack("{s:o*}", "keep_days", days ? json_integer((json_int_t)days) : NULL);
     if (request_set_text(request, "syslog", syslog, &c.err) ||
+        request_set_text(request, "syslog_cert", cert, &c.err) ||
         request_set_text(request, "webhook", webhook, &c.err) ||
         request_set_file(request, "webhook", webhook_file, &c.err) ||
         request_set_file(request, "ca", ca, &c.err)) {

@@ -295,6 +295,7 @@ int activity_start(struct cloud *cloud)
     pthread_mutex_init(&a->lock, NULL);
     credit_init(&a->writing, 1, FLUSH_WAITERS_MAX);
     cloud->services->activity = a;
+    cloud->services->run_passed_on = activity_run_passed_on;
 
     json_t *started = activity_entry(a, "cluster", "cloud.starting", "ok");
     json_object_set_new(started, "detail",

@@ -17,7 +17,7 @@ WAITS void activity_stop(struct cloud *cloud); /* Writes what is left. Accepts a
 struct activity_scope {
     struct change_watcher watcher, *former;
     struct cloud *cloud;
-    struct http_request *rq;
+    struct http_request *rq; /* NULL: a call of another node. */
     json_t *changes, *names;
     struct activity_amount {
         size_t count, bytes, omitted;
@@ -31,6 +31,10 @@ void activity_end(struct activity_scope *scope);
 void activity_note_request(struct activity_scope *scope);
 /* After a POST among the admin calls. 'request' may be NULL. 'project' is "" for a call about the cluster. */
 void activity_note_call(struct activity_scope *scope, const json_t *request, const char *project, int rc);
+
+/* Runs a call that another node has passed on, and adds what the call changes to its answer (admin/node_ask.h). */
+WAITS int activity_run_passed_on(struct cloud *cloud, const struct admin_call *call, const json_t *request,
+                                 json_t **ret_answer, struct error *err);
 
 /* Admin calls: the search of all nodes, for an admin and for the 'project'; the search of one node; its next lines. */
 WAITS int activity_call(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);

@@ -1,18 +1,21 @@
 /* admin/activity/archive.c - entries at the protection target (docs/formats/activity.md).
  *
- * An object's name has its keep-until date, so no later setting shortens it. */
+ * An object's name has its keep-until date, so no later setting shortens it. Object Lock is extended to that date. */
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "admin/activity/private.h"
 #include "admin/activity/send.h"
 #include "admin/activity/settings.h"
+#include "base/attention.h"
 #include "control/recovery_key.h"
-#include "proxy/backup/target/client.h"
+#include "proxy/aws/xml.h"
 #include "proxy/backup/target/keep_until.h"
+#include "proxy/backup/target/lock.h"
 #include "proxy/backup/target/state.h"
 
 #define PREFIX "activity/"
+#define DAY_US (ACTIVITY_DAY_S * UINT64_C(1000000))
 
 enum { DATE_CHARS = 10, KEY_BYTES = 128 };
 
@@ -44,6 +47,31 @@ static int seal_entries(const struct recovery_sealer *sealer, const json_t *entr
     return rc;
 }
 
+/* As with backups, the bucket's default retention says whether objects are locked, and in which mode. A target that
+ * refuses the extension still gets the next entries. */
+WAITS static int extend_lock(struct cloud *cloud, const char *target, const char *key, uint64_t until_us,
+                             uint64_t span_us, struct error *err)
+{
+    struct target_pool *pool = target_pool_new(cloud->services->targets, cloud->env, target);
+    struct retention lock = {0};
+    struct arena arena;
+
+    arena_init(&arena, XML_ARENA_BYTES);
+    int rc = pool ? target_retention_read(pool, slice_str(key), &arena, &lock, err) : -ENOMEM;
+    /* A lock cannot be taken back, so a clock that is ahead of the target's must not lengthen it. */
+    if (lock.written_us && lock.written_us + span_us < until_us)
+        until_us = lock.written_us + span_us;
+    if (rc == 0 && lock.until_us)
+        rc = target_retention_extend(pool, slice_str(key), (struct retention){until_us, lock.compliance, 0},
+                                     &arena, err);
+    arena_done(&arena);
+    target_pool_free(pool);
+    if (rc && rc != -E_FORBIDDEN && rc != -E_SYNTAX)
+        return rc;
+    attention_note(ATTENTION_ACTIVITY_UNLOCKED, "", rc, err->text);
+    return 0;
+}
+
 int activity_archive(struct cloud *cloud, const char *target, const json_t *entries, struct error *err)
 {
     struct text sealed = {.limit = 8 * (size_t)ACTIVITY_BATCH_BYTES};
@@ -60,7 +88,9 @@ int activity_archive(struct cloud *cloud, const char *target, const json_t *entr
     if (rc == 0)
         rc = seal_entries(&sealer, entries, &sealed);
     /* The date stands for the beginning of its day. With the count, a batch never replaces a longer one. */
-    time_iso((uint64_t)(env_wall(cloud->env) + (days + 1) * ACTIVITY_DAY_S * NS_PER_S) / NS_PER_US, date);
+    uint64_t span_us = (uint64_t)(days + 1) * DAY_US;
+    uint64_t until_us = (uint64_t)(env_wall(cloud->env) / NS_PER_US) / DAY_US * DAY_US + span_us;
+    time_iso(until_us, date);
     snprintf(key, sizeof key, PREFIX "%.*s/%.*s-%zu", DATE_CHARS, date, ACTIVITY_ID_CHARS,
              json_text_of(json_array_get(entries, 0), "id"), json_array_size(entries));
     if (rc == 0)
@@ -71,7 +101,7 @@ int activity_archive(struct cloud *cloud, const char *target, const json_t *entr
         rc = target_confirm(client, key, sealed.size, err);
     target_client_free(client);
     text_done(&sealed);
-    return rc;
+    return rc ? rc : extend_lock(cloud, target, key, until_us, span_us, err);
 }
 
 struct pruning {

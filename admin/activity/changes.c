@@ -10,6 +10,7 @@
 #include "control/barrier.h"
 #include "control/large_txn.h"
 #include "control/large_value.h"
+#include "proto/cinder.pb-c.h"
 #include "proto/cluster.pb-c.h"
 #include "proto/kms.pb-c.h"
 
@@ -158,10 +159,13 @@ static json_t *compare(struct activity_scope *scope, json_t *before, json_t *aft
 /* The request may delete its own user, or the things in its path. */
 static void keep_names(struct activity_scope *scope)
 {
-    const char *user = arena_str(&scope->rq->arena, scope->rq->user);
-
+    if (scope->changes)
+        return;
     scope->changes = json_array();
     scope->names = json_object();
+    if (!scope->rq)
+        return;
+    const char *user = arena_str(&scope->rq->arena, scope->rq->user);
     activity_set_user(scope->cloud->services->identity, scope->names, user ? user : "");
     activity_set_names(scope->cloud, scope->names, "project", scope->rq->project);
     activity_set_names(scope->cloud, scope->names, "name", scope->rq->path);
@@ -199,7 +203,8 @@ static const char *op_of(bool existed, bool exists)
     return exists ? "create" : "delete";
 }
 
-static void read_stored(json_t *fields, const struct stored *row, const struct slice *bytes, bool zeros)
+static void read_stored(json_t *fields, const ProtobufCMessageDescriptor *type, const struct slice *bytes,
+                        bool zeros)
 {
     struct arena arena;
     json_t *json = NULL;
@@ -207,8 +212,8 @@ static void read_stored(json_t *fields, const struct stored *row, const struct s
     if (!bytes)
         return;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    if (row->type)
-        fields_of_message(fields, record_unpack(&arena, row->type, *bytes), zeros);
+    if (type)
+        fields_of_message(fields, record_unpack(&arena, type, *bytes), zeros);
     else if (!slice_starts(*bytes, SLICE("{")))
         fields_add_text(fields, "value", *bytes);
     else if (json_parse(*bytes, CONTROL_VALUE_MAX, &json, NULL) == 0)
@@ -223,14 +228,24 @@ static bool is_switch(const struct record_change *c)
     return slice_is(c->kind, "encrypt") || (slice_is(c->kind, "gate") && slice_is(c->id, "auto-restart"));
 }
 
+/* A share is stored as a volume. */
+static struct slice kind_of(const struct record_change *c)
+{
+    const ProtobufCMessage *message = c->after ? c->after : c->before;
+    bool is_volume = message && message->descriptor == &rs__cinder_volume__descriptor;
+
+    return is_volume && ((const Rs__CinderVolume *)message)->share ? SLICE("share") : c->kind;
+}
+
 static bool is_shown(const struct activity_scope *scope, const struct record_change *c)
 {
     const ProtobufCMessage *message = c->after ? c->after : c->before;
 
     if (c->reader_of)
-        return !slice_equal(scope->rq->user, slice_str(c->reader_of));
+        return !scope->rq || !slice_equal(scope->rq->user, slice_str(c->reader_of));
     if (c->kind.size)
-        return is_switch(c) || !slice_is_one_of(slice_str(message->descriptor->short_name), unshown_types);
+        return !message || is_switch(c) ||
+               !slice_is_one_of(slice_str(message->descriptor->short_name), unshown_types);
     return !control_key_is(c->id, KEY_VOLATILE) && !slice_starts(c->id, SLICE(LARGE_VALUE_PIECES)) &&
            !memmem(c->id.data, c->id.size, BARRIER_KEY, strlen(BARRIER_KEY)) &&
            !memmem(c->id.data, c->id.size, LARGE_TXN_KEYS, strlen(LARGE_TXN_KEYS));
@@ -243,8 +258,7 @@ static void propose(struct change_watcher *watcher, const struct record_change *
 
     if (!is_shown(scope, &c))
         return;
-    if (!scope->changes)
-        keep_names(scope);
+    keep_names(scope);
     if (!has_room(scope, FRAME_BYTES)) {
         scope->proposed.omitted++;
         return;
@@ -255,10 +269,10 @@ static void propose(struct change_watcher *watcher, const struct record_change *
 
     fields_of_message(before, c.before, exists);
     fields_of_message(after, c.after, existed);
-    if (row) {
-        read_stored(before, row, c.bytes_before, exists);
-        read_stored(after, row, c.bytes_after, existed);
-        c.kind = slice_str(row->kind);
+    c.kind = row ? slice_str(row->kind) : kind_of(&c);
+    if (c.kind.size) {
+        read_stored(before, row ? row->type : NULL, c.bytes_before, exists);
+        read_stored(after, row ? row->type : NULL, c.bytes_after, existed);
     }
     /* Of "kms/PROJECT/key/ID" only the ID stays, or the key would get its project's name. */
     for (int i = 0; i < 3 && slice_starts(c.kind, SLICE("kms-")); i++)
@@ -294,9 +308,29 @@ static void settle(struct change_watcher *watcher, bool happened)
         json_array_remove(scope->changes, json_array_size(scope->changes) - 1);
 }
 
+static void adopt(struct change_watcher *watcher, const json_t *report)
+{
+    struct activity_scope *scope = (struct activity_scope *)watcher;
+    json_t *change;
+    size_t i;
+
+    keep_names(scope);
+    json_array_foreach(json_object_get(report, "changes"), i, change) {
+        size_t bytes = size_in_line(change);
+
+        if (has_room(scope, bytes) && json_array_append_new(scope->changes, json_deep_copy(change)) == 0)
+            scope->proposed.bytes += bytes;
+        else
+            scope->proposed.omitted++;
+    }
+    scope->proposed.omitted += (size_t)json_number_of(report, "omitted");
+    scope->proposed.count = json_array_size(scope->changes);
+    settle(watcher, true);
+}
+
 void activity_begin(struct activity_scope *scope, struct cloud *cloud, struct http_request *rq)
 {
-    *scope = (struct activity_scope){{propose, settle, shows_key}, .cloud = cloud, .rq = rq};
+    *scope = (struct activity_scope){{propose, settle, adopt, shows_key}, .cloud = cloud, .rq = rq};
     scope->former = change_watch(&scope->watcher);
 }
 
@@ -326,7 +360,7 @@ void activity_take_changes(struct activity_scope *scope, json_t *entry)
     } else if (!json_object_get(scope->names, "name")) {
         json_object_set(scope->names, "name", json_object_get(json_array_get(scope->changes, 0), "name"));
     }
-    if (!slice_equal(json_slice(json_object_get(entry, "project_id")), scope->rq->project))
+    if (scope->rq && !slice_equal(json_slice(json_object_get(entry, "project_id")), scope->rq->project))
         json_object_del(scope->names, "project");
     json_object_update_missing(entry, scope->names);
     json_object_set_new(entry, "changes", scope->changes);

@@ -21,7 +21,8 @@ static const char *name_in(const struct mirror *mirror, const char *id)
 
 #define MIRROR_OF(service) (s->service ? &service##_rest(s->service)->mirror : NULL)
 
-const char *activity_name_of(struct cloud *cloud, struct slice word)
+/* NULL: the word is no ID of something with a name. Borrowed until the next wait. */
+static const char *name_of(struct cloud *cloud, struct slice word)
 {
     const struct services *s = cloud->services;
     char id[ID_CHARS_MAX + 1];
@@ -46,7 +47,7 @@ void activity_write_named(struct cloud *cloud, struct text *out, struct slice te
         if (end < text.size && !strchr(" =,", text.data[end]))
             continue;
         struct slice word = slice_of(text.data + start, end - start);
-        const char *name = activity_name_of(cloud, word);
+        const char *name = name_of(cloud, word);
 
         text_add(out, slice_str(name ? name : ""));
         text_add(out, slice_str(name ? " (" : ""));
@@ -62,7 +63,7 @@ void activity_set_names(struct cloud *cloud, json_t *object, const char *member,
     struct text names = {.limit = ACTIVITY_BATCH_BYTES};
 
     while (path.size) {
-        const char *name = activity_name_of(cloud, slice_cut(&path, '/'));
+        const char *name = name_of(cloud, slice_cut(&path, '/'));
 
         text_add(&names, slice_str(name && names.size ? ", " : ""));
         text_add(&names, slice_str(name ? name : ""));

@@ -67,9 +67,7 @@ const char *activity_scope_kind(const struct activity_scope *scope);
 /* Moves the changes into the entry, with the names that things had before them. */
 void activity_take_changes(struct activity_scope *scope, json_t *entry);
 
-/* names.c. NULL: the word is no ID of something with a name. Borrowed until the next wait. */
-const char *activity_name_of(struct cloud *cloud, struct slice word);
-/* Copies 'text', with "NAME (ID)" for each ID in it. */
+/* names.c. Copies 'text', with "NAME (ID)" for each ID in it. */
 void activity_write_named(struct cloud *cloud, struct text *out, struct slice text);
 /* Sets the member to the names of the IDs between the slashes of 'path'. */
 void activity_set_names(struct cloud *cloud, json_t *object, const char *member, struct slice path);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "admin/activity/private.h"
+#include "admin/node_ask.h"
 #include "base/http/forwarded.h"
 #include "base/http/subject.h"
 
@@ -247,4 +248,32 @@ void activity_note_call(struct activity_scope *scope, const json_t *request, con
     set_members(entry, request);
     activity_take_changes(scope, entry);
     activity_add_for(a, entry, project[0] ? slice_str(project) : rq->user);
+}
+
+int activity_run_passed_on(struct cloud *cloud, const struct admin_call *call, const json_t *request,
+                           json_t **ret_answer, struct error *err)
+{
+    struct activity *a = cloud->services->activity;
+    struct activity_scope scope;
+    char action[64];
+
+    activity_begin(&scope, cloud, NULL);
+    int rc = call->run(cloud, request, ret_answer, err);
+    if (rc == 0 && activity_scope_kind(&scope)) {
+        json_t *report = json_object();
+
+        activity_take_changes(&scope, report);
+        *ret_answer = *ret_answer ? *ret_answer : json_object();
+        json_object_set_new(*ret_answer, NODE_ASK_CHANGES, report);
+    } else if (a && activity_scope_kind(&scope)) {
+        /* A failure has no answer that could carry the changes. */
+        snprintf(action, sizeof action, "cluster:%s", call->path[ADMIN_RPC]);
+        json_t *entry = activity_entry(a, "change", action, "failed");
+        activity_set(entry, "user", SLICE("(another node)"));
+        set_members(entry, request);
+        activity_take_changes(&scope, entry);
+        activity_add(a, entry);
+    }
+    activity_end(&scope);
+    return rc;
 }

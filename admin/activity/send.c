@@ -83,8 +83,8 @@ int activity_call_unsent(struct cloud *cloud, const json_t *request, json_t **re
 struct round {
     struct activity_sender *sender;
     struct cloud *cloud;
-    const char *to, *ca; /* A URL, or the target's name. */
-    const char *place;   /* Another place gets the log from its beginning. */
+    const char *to;    /* A URL, or the target's name. */
+    const char *place; /* Another place gets the log from its beginning. */
     json_t *settings;
     bool more;
     struct error err;
@@ -97,11 +97,12 @@ WAITS static int deliver(struct round *r, const json_t *entries)
     if (r->sender->receiver == ACTIVITY_TO_TARGET)
         return activity_archive(r->cloud, r->to, entries, &r->err);
     if (r->sender->receiver == ACTIVITY_TO_SYSLOG)
-        return syslog_send(env, r->to, r->ca, r->cloud->services->activity->directory, entries, &r->err);
+        return syslog_send(env, r->settings, r->cloud->services->activity->directory, entries, &r->err);
     if (!r->to[0])
         return error_set(&r->err, -E_CORRUPT, "the stored URL cannot be decrypted; set the webhook again");
     char *body = json_dumps(entries, ACTIVITY_LINE_FLAGS);
-    const struct destination destination = {.webhook.url = r->to, .ca = r->ca[0] ? r->ca : NULL};
+    const struct destination destination = {.webhook.url = r->to,
+                                            .ca = json_string_value(json_object_get(r->settings, "ca"))};
     int rc = body ? webhook_send_json(env, &destination, body, &r->err) : -ENOMEM;
     free(body);
     return rc;
@@ -185,7 +186,7 @@ WAITS static int read_settings(void *arg)
 {
     struct round *r = arg;
 
-    return activity_receivers(r->cloud, &r->settings, &(uint64_t){0}, &r->err);
+    return activity_receivers(r->cloud, &r->settings, &r->err);
 }
 
 WAITS static int forward(struct round *r)
@@ -195,7 +196,6 @@ WAITS static int forward(struct round *r)
     json_t *settings = r->settings;
 
     r->to = json_text_of(settings, receiver_names[r->sender->receiver]);
-    r->ca = json_text_of(settings, "ca");
     r->place = json_text_of(settings, by_syslog ? "syslog" : "origin");
     if (rc) /* Health tells of the control store itself. */
         rc = -EAGAIN;
@@ -213,8 +213,10 @@ WAITS static int archive(struct round *r)
     int64_t now = env_now(r->cloud->env), day = env_wall(r->cloud->env) / NS_PER_S / ACTIVITY_DAY_S;
     char target[TARGET_NAME_MAX + 1], place[TARGET_NAME_MAX + 32];
 
-    if (!plan)
+    if (!plan) {
+        attention_clear(ATTENTION_ACTIVITY_UNLOCKED, "");
         return 0;
+    }
     if (now < s->next_at && plan->requested_at == s->served_request)
         return -EAGAIN;
     s->served_request = plan->requested_at;

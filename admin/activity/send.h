@@ -13,9 +13,11 @@ struct syslog_address {
     char host[256], address[272];
 };
 bool syslog_parse(const char *url, struct syslog_address *ret);
-/* 'ca' is PEM, or "" for the system's authorities. It is kept as a file in 'directory'. */
-WAITS int syslog_send(struct env *env, const char *url, const char *ca, const char *directory,
-                      const json_t *entries, struct error *err);
+/* -E_SYNTAX: the file lacks a certificate or its key. */
+WAITS int syslog_check_cert(struct env *env, const char *path, struct error *err);
+/* 'settings' is the record of activity_receivers(). Its "ca" is kept as a file in 'directory'. */
+WAITS int syslog_send(struct env *env, const json_t *settings, const char *directory, const json_t *entries,
+                      struct error *err);
 
 /* archive.c: one object at the target for each call. */
 WAITS int activity_archive(struct cloud *cloud, const char *target, const json_t *entries, struct error *err);

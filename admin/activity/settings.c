@@ -32,10 +32,10 @@ int activity_keep_days(struct cloud *cloud, int64_t *ret_days)
     return rc == -ENOENT ? 0 : rc;
 }
 
-int activity_receivers(struct cloud *cloud, json_t **ret_record, uint64_t *ret_revision, struct error *err)
+int activity_receivers(struct cloud *cloud, json_t **ret_record, struct error *err)
 {
     struct arena arena;
-    int rc = alert_record_read(cloud, RECEIVERS_KEY, ret_record, ret_revision, err);
+    int rc = alert_record_read(cloud, RECEIVERS_KEY, ret_record, &(uint64_t){0}, err);
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     if (rc == 0)
@@ -127,12 +127,13 @@ int activity_call_settings(struct cloud *cloud, const json_t *request, json_t **
     if (rc == 0)
         rc = activity_keep_days(cloud, &days);
     if (rc == 0)
-        rc = activity_receivers(cloud, &record, &(uint64_t){0}, err);
+        rc = activity_receivers(cloud, &record, err);
     if (rc == 0) {
         const Rs__ProtectionPlan *plan = activity_plan(cloud);
 
-        *ret_answer = json_pack("{s:I, s:O*, s:O*, s:s*}", "keep_days", (json_int_t)days, "syslog",
-                                json_object_get(record, "syslog"), "webhook",
+        *ret_answer = json_pack("{s:I, s:O*, s:O*, s:O*, s:s*}", "keep_days", (json_int_t)days, "syslog",
+                                json_object_get(record, "syslog"), "syslog_cert",
+                                json_object_get(record, "syslog_cert"), "webhook",
                                 json_object_get(record, "origin"), "target", plan ? plan->target : NULL);
     }
     json_decref(record);
@@ -142,7 +143,7 @@ int activity_call_settings(struct cloud *cloud, const json_t *request, json_t **
 static int check_request(const json_t *request, struct error *err)
 {
     const char *syslog = json_text_of(request, "syslog"), *webhook = json_text_of(request, "webhook");
-    const char *ca = json_text_of(request, "ca");
+    const char *ca = json_text_of(request, "ca"), *cert = json_text_of(request, "syslog_cert");
     json_int_t days = json_number_of(request, "keep_days");
     struct syslog_address address;
     struct url_origin origin;
@@ -152,6 +153,9 @@ static int check_request(const json_t *request, struct error *err)
     if (syslog[0] && !syslog_parse(syslog, &address))
         return error_set(err, -E_SYNTAX,
                          "a syslog server is tls://HOST[:PORT] or tcp://HOST[:PORT]; UDP would lose entries");
+    if (cert[0] && cert[0] != '/')
+        return error_set(err, -E_SYNTAX,
+                         "give the whole path of the certificate, which every proxy must have");
     if (webhook[0] && (strlen(webhook) > URL_BYTES_MAX || !url_read_origin(webhook, &origin) ||
                        (strcmp(origin.scheme, "https") != 0 && strcmp(origin.scheme, "http") != 0)))
         return error_set(err, -E_SYNTAX, "a webhook is an https:// or http:// URL without a user");
@@ -164,7 +168,7 @@ static int check_request(const json_t *request, struct error *err)
 /* A webhook's path may hold a token, so only its origin is shown. */
 static void apply_request(json_t *record, const json_t *request)
 {
-    static const char *const members[] = {"syslog", "webhook", "ca"};
+    static const char *const members[] = {"syslog", "syslog_cert", "webhook", "ca"};
     struct url_origin o;
 
     for (size_t i = 0; i < sizeof members / sizeof *members; i++) {
@@ -210,6 +214,8 @@ int activity_call_set(struct cloud *cloud, const json_t *request, json_t **ret_a
 
     if (rc == 0)
         rc = check_request(request, err);
+    if (rc == 0 && json_text_of(request, "syslog_cert")[0])
+        rc = syslog_check_cert(cloud->env, json_text_of(request, "syslog_cert"), err);
     if (rc == 0 && (json_text_of(request, "syslog")[0] || json_text_of(request, "webhook")[0]))
         rc = rehearsal_refuse(cloud, "forwards no activity log", err);
     if (rc == 0)

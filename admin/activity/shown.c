@@ -167,7 +167,8 @@ static const struct {
 /* Of the settings that are stored as JSON. Not "id": a replacement's is the beginning of its new secrets. */
 static const char json_members[] =
     "name mail severity plain smtp from user oauth_client_id oauth_scope format ca project_webhooks delay syslog origin "
-    "prices currency stage since maker email server more_names dns dns_resolver asked";
+    "prices currency stage since maker email server more_names dns dns_resolver asked syslog_cert "
+    "part_power replicas overload drives";
 /* clang-format on */
 
 static bool is_listed(const char *list, struct slice name)

@@ -209,7 +209,7 @@ const struct admin_call admin_calls[] = {
     {GET(NULL, NULL, activity_call_unsent), AT(NODE, "activity-unsent"), .members = {M("cursors", LIST, 0)}},
     {GET("/activity-log", NULL, activity_call_settings)},
     {POST("/activity-log/set", NULL, activity_call_set),
-     .members = {M("keep_days", COUNT, 0), M("syslog", TEXT, 0), M("webhook", TEXT, 0), M("ca", TEXT, 0)}},
+     .members = {M("keep_days", COUNT, 0), M("syslog", TEXT, 0), M("syslog_cert", TEXT, 0), M("webhook", TEXT, 0), M("ca", TEXT, 0)}},
     {GET(NULL, "/history", history_call), .members = {M("span", TEXT, 0), M("node", TEXT, 0), M("server", TEXT, 0)}},
     {GET(NULL, NULL, history_call_here), AT(NODE, "history"), .members = {M("span", COUNT, 0), M("first", COUNT, 0), M("server", TEXT, 0)}},
 

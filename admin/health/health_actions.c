@@ -108,6 +108,11 @@ static const struct action {
         {"activity_unsent", "cannot send the activity log to the ", "",
          "bring the receiver back, or correct it with 'ringstack activity-log set' or 'ringstack target set'",
          MINUTE_S, 0},
+    [ATTENTION_ACTIVITY_UNLOCKED] =
+        {"activity_unlocked", "cannot extend the Object Lock of the activity log", "",
+         "give the target's key s3:GetObjectRetention and s3:PutObjectRetention, then "
+         "run 'ringstack protect now'",
+         0, 0},
     [ATTENTION_SMART] = {"smart", "no longer gets SMART data from the disk ", "",
                          "run 'smartctl -a' on that disk, and check its cable", 0, 25 * MINUTE_S},
     [ATTENTION_RESERVE] = {"reserve", "keeps too little memory from its servers", "",

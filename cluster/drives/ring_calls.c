@@ -6,8 +6,10 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/change.h"
 #include "cluster/drive_classes.h"
 #include "cluster/drives/drives.h"
+#include "cluster/drives/ring_direct.h"
 #include "cluster/ring_report.h"
 #include "control/large_value.h"
 #include "control/steward.h"
@@ -27,6 +29,7 @@ struct plan {
     const Rs__RingOutage *outage;                  /* In the arena of all plans. */
     struct class_rule class_rule;                  /* Likewise. */
     bool            changed;
+    char           *as_read;                       /* ring_describe() of the builder. */
 };
 struct plans {
     struct plan at[RINGS_MAX];
@@ -39,6 +42,7 @@ static void plans_free(struct plans *plans)
     for (uint32_t i = 0; plans && i < plans->count; i++) {
         ring_unref(plans->at[i].ring);
         builder_free(plans->at[i].builder);
+        free(plans->at[i].as_read);
     }
     if (plans)
         arena_done(&plans->arena);
@@ -108,6 +112,8 @@ WAITS static int plans_read(struct cloud *cloud, const json_t *request, struct p
             rc = read_builder(cloud, p, "builder", &p->builder_revision, err);
         if (rc == 0 && !p->builder)
             rc = builder_of_ring(p->ring, &p->builder, err);
+        if (rc == 0)
+            p->as_read = ring_describe(p->builder);
         if (rc == 0)
             rc = ring_outage_get(cloud->control, p->name, &plans->arena, &p->outage, &(uint64_t) { 0 });
         if (rc == 0)
@@ -427,6 +433,18 @@ static int change_plan(struct cloud *cloud, struct plan *p, const struct change 
 
 enum { SAVE_DRAFT, SAVE_APPLY, SAVE_DISCARD };
 
+/* After a write of the plan. 'applied' is what held before it, for all but SAVE_DRAFT; NULL: that could not be read. */
+static void tell_change(const struct plan *p, const struct builder *applied, int what, int rc)
+{
+    char *before = what == SAVE_APPLY && applied ? ring_describe(applied) : NULL;
+
+    if (what == SAVE_APPLY)
+        ring_tell_change("ring", p->name, before, p->builder, rc);
+    else if (what == SAVE_DRAFT || applied)
+        ring_tell_change("ring-draft", p->name, p->as_read, applied ? applied : p->builder, rc);
+    free(before);
+}
+
 /* These rings or none, and only if nobody else changed one of them meanwhile. */
 WAITS static int save_together(struct cloud *cloud, const struct plan *plan, uint32_t plans, int what, struct error *err)
 {
@@ -434,6 +452,7 @@ WAITS static int save_together(struct cloud *cloud, const struct plan *plan, uin
     struct control_op      ops[2 * RINGS_MAX];
     char                   draft[RINGS_MAX][KEY_MAX], builder[RINGS_MAX][KEY_MAX];
     uint8_t               *data[RINGS_MAX] = { NULL };
+    struct builder        *applied[RINGS_MAX] = { NULL };
     uint32_t               compares = 0, count = 0;
     int                    rc = 0;
 
@@ -444,6 +463,8 @@ WAITS static int save_together(struct cloud *cloud, const struct plan *plan, uin
 
         if (what == SAVE_DRAFT ? !p->changed : !p->draft_revision)
             continue;
+        if (what != SAVE_DRAFT && change_watcher())   /* The write must not depend on the log. */
+            (void)ring_applied_builder(cloud, p->name, p->ring, &applied[i], &(struct error) { 0 });
         compare[compares++] = (struct control_compare) { .kind = CONTROL_IF_MOD_REVISION, .key = draft_key, .revision = p->draft_revision };
         if (what == SAVE_APPLY)
             compare[compares++] = (struct control_compare) { .kind = CONTROL_IF_MOD_REVISION, .key = builder_key, .revision = p->builder_revision };
@@ -460,8 +481,11 @@ WAITS static int save_together(struct cloud *cloud, const struct plan *plan, uin
         if (rc)
             error_set(err, rc, "%s", rc == -E_CONDITION ? "the rings were changed concurrently; try again" : error_text(rc));
     }
-    for (uint32_t i = 0; i < plans; i++)
+    for (uint32_t i = 0; i < plans; i++) {
+        tell_change(&plan[i], applied[i], what, rc);
+        builder_free(applied[i]);
         free(data[i]);
+    }
     return rc == -E_CONDITION ? -E_CONFLICT : rc;
 }
 

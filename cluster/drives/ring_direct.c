@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/change.h"
 #include "cluster/cloud_private.h"
 #include "cluster/drive_classes.h"
 #include "cluster/drives/drive_parts.h"
@@ -71,6 +72,42 @@ int ring_applied_builder(struct cloud *cloud, const char *name, const struct rin
     return rc;
 }
 
+char *ring_describe(const struct builder *builder)
+{
+    if (!change_watcher())
+        return NULL;
+    const struct builder_options *options = builder_options(builder);
+    json_t *drives = json_object();
+    char number[16];
+
+    for (uint32_t id = 0; id < builder_device_end(builder); id++) {
+        const struct ring_device *device = builder_device(builder, (uint16_t)id);
+
+        snprintf(number, sizeof number, "%u", id);
+        if (device)
+            json_object_set_new(drives, number,
+                                json_sprintf("weight=%g zone=%u", device->weight, device->zone));
+    }
+    json_t *settings = json_pack("{s:i, s:f, s:f, s:o}", "part_power", options->part_power, "replicas",
+                                 options->replicas, "overload", options->overload, "drives", drives);
+    char *text = json_dumps(settings, JSON_COMPACT);
+    json_decref(settings);
+    return text;
+}
+
+void ring_tell_change(const char *kind, const char *name, const char *before, const struct builder *after,
+                      int rc)
+{
+    char *text = before ? ring_describe(after) : NULL;
+    const struct slice old = slice_str(before), new = slice_str(text);
+
+    if (text)
+        change_propose(&(struct record_change){slice_str(kind), slice_str(name), .bytes_before = &old,
+                                               .bytes_after = &new});
+    change_settle(rc);
+    free(text);
+}
+
 static int edit(const struct ring_direct *change, struct builder *builder, struct error *err)
 {
     steward_default_overload(builder);
@@ -112,8 +149,13 @@ WAITS static int try_apply(struct cloud *cloud, const struct ring_direct *change
 
     if (rc == 0)
         rc = read_stored(cloud, "draft", named->name, &both[1], err);
-    if (rc == 0)
+    if (rc == 0) {
+        char *before = ring_describe(both[0].builder);
+
         rc = save_edited(cloud, change, both, err);
+        ring_tell_change("ring", named->name, before, both[0].builder, rc);
+        free(before);
+    }
     stored_done(&both[0]);
     stored_done(&both[1]);
     return rc;

@@ -27,6 +27,13 @@ WAITS int ring_direct_apply(struct cloud *cloud, const struct ring_direct *chang
 WAITS int ring_applied_builder(struct cloud *cloud, const char *name, const struct ring *ring,
                                struct builder **ret_builder, struct error *err);
 
+/* What an operator sets in a builder, as JSON for the activity log. The caller frees it. NULL: the task has no watcher
+ * (base/change.h), or there is no memory. */
+char *ring_describe(const struct builder *builder);
+/* After the write of a builder. 'kind' is "ring", or "ring-draft" for staged changes. 'before' may be NULL. */
+void ring_tell_change(const char *kind, const char *name, const char *before, const struct builder *after,
+                      int rc);
+
 /* POST /rings/disperse: gives failure domains priority over weights; with "force" also if space is short. */
 WAITS int ring_call_disperse(struct cloud *cloud, const json_t *request, json_t **ret_answer,
                              struct error *err);

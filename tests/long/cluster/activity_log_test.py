@@ -21,14 +21,22 @@ from testkit.receivers import calls, serve, webhook_server
 TOKEN = 'token-of-the-webhook'
 report, clock, messages = Report(), Clock(), []
 s3 = FakeS3(clock.now)
-vault = s3.make('vault')
+vault = s3.make('vault', versioning='Enabled', lock_days=1)
 
 
 class Syslog(socketserver.BaseRequestHandler):
-    """While the server `crashes`, it resets each connection with the bytes unread."""
+    """While the server `crashes`, it resets each connection with the bytes unread. While it `refuses`, it ends its
+    side first, as one that dislikes the client does, and drops the bytes."""
 
     def handle(self):
         with self.server.tls.wrap_socket(self.request, server_side=True) as connection:
+            if self.server.refuses:
+                time.sleep(0.05)  # The way through a network.
+                connection.shutdown(socket.SHUT_WR)
+                while connection.recv(65536):
+                    pass
+                self.server.refuses -= 1
+                return
             if self.server.crashes:
                 connection.recv(1)
                 connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack('ii', 1, 0))
@@ -48,7 +56,7 @@ def syslog_server(directory):
             '-keyout', 'logs-key.pem', '-out', 'logs.pem', cwd=directory)
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(Path(directory, 'logs.pem'), Path(directory, 'logs-key.pem'))
-    return serve(socketserver.ThreadingTCPServer, Syslog, '127.0.0.1', tls=tls, crashes=True, crashed=0)
+    return serve(socketserver.ThreadingTCPServer, Syslog, '127.0.0.1', tls=tls, crashes=True, crashed=0, refuses=1)
 
 
 def settings(*words):
@@ -72,6 +80,11 @@ def days_left():
     dates = {key.split('/')[-2] for key in vault.current('activity/')}
     return sorted(calendar.timegm(time.strptime(date, '%Y-%m-%d')) // DAY_S - int(clock.now()) // DAY_S - 1
                   for date in dates)
+
+
+def locked_to_its_date(key):
+    date = calendar.timegm(time.strptime(key.split('/')[-2], '%Y-%m-%d'))
+    return vault.current('activity/')[key].locked_until == date
 
 
 def starts():
@@ -115,6 +128,17 @@ with faulty_site(clock, s3) as site:
         until('the target lacks entries', lambda: wanted.keys() <= {entry['id'] for entry in archived()}, 30)
         check(days_left() == [365] and settings('show')['target'] == 'far', days_left())
         check(not any(b'clerks' in version.body for version in vault.current('activity/').values()))
+    with report.test('Object Lock lasts until that date'):
+        check(vault.current('activity/'))
+        until('a lock ends early', lambda: all(map(locked_to_its_date, vault.current('activity/'))), 10)
+    with report.test('a target that refuses the longer lock gets the entries, and health warns until it allows it'):
+        s3.denied.add('retention')
+        site.run('protect', 'now')
+        until('health does not warn', lambda: 'Lock of the activity log' in str(site.warnings()), 60, pause=2)
+        check(any('protection/now' in entry['action'] for entry in archived()))
+        s3.denied.clear()
+        site.run('protect', 'now')
+        until('the warning stays', lambda: 'Lock of the activity log' not in str(site.warnings()), 60, pause=2)
     with report.test('what was sent is not sent again'):
         until('syslog lacks the next entry', lambda: any('protection/start' in m for m in messages), 30)
         check(len(set(messages)) == len(messages))

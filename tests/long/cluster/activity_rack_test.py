@@ -6,14 +6,15 @@ import socketserver
 import time
 from pathlib import Path
 
+from testkit.activity_entries import text_of
 from testkit.cloud import Report, check, until
-from testkit.hosts import address, enclose
+from testkit.hosts import DRIVE_MIB, address, enclose
 from testkit.one_cloud import KEYSTONE, call
-from testkit.rack import Rack
+from testkit.rack import Rack, mount_drive
 from testkit.receivers import calls, serve, webhook_server
 
 ODD = 'mal"lory\n<110>1 forged\x1b[2J\u202e\\'
-SEGMENT_BYTES, CHANGE_SEGMENTS = 1024 * 1024, 1024
+SEGMENT_BYTES, CHANGE_SEGMENTS, DASHBOARD = 1024 * 1024, 1024, 11
 report, messages = Report(), []
 
 
@@ -66,6 +67,13 @@ with Rack(drives=1, policies='replicated-3', report=report) as rack:
         for machine, words, wanted in (c, ('grant', 'bob', 'create'), 'role_ids: admin ('), \
                 (a, ('delete', 'bob'), 'delete user bob'), (c, ('site', '.r:*'), 'read_acl: - -> .r:*'):
             check(wanted in (text := answer(machine, *words)), text)
+    with report.test('the entry of a call that another machine carries out has its values'):
+        mount_drive(path := b.drive(1), DRIVE_MIB, False)
+        status, added = call(a.address, DASHBOARD, 'POST', '/api/cluster/drives/add', token,
+                             {'node': b.node, 'path': path})[:2]
+        check(status == 200 and 'changed_records' not in added, added)
+        entry, = json.loads(a.command('activity', '--json', 'cluster:drives/add').stdout)['entries']
+        check(entry['user'] == 'admin' and f'path: - -> {path}' in text_of(entry), entry)
     with report.test('an odd name stays one harmless line, also in syslog'):
         syslog = serve(socketserver.ThreadingTCPServer, Syslog, address(254))
         b.command('activity-log', 'set', '--syslog', f'tcp://{address(254)}:{syslog.server_address[1]}')

@@ -43,7 +43,7 @@ with Switch() as site:
     lab.settle(share)
     lab.delete('snapshots', snapshot)
     lab.delete('shares', share)
-    expect('volume files; status: available -> ')
+    expect('share files; status: available -> ')
     with report.test('the log has no secret'):
         entries.check_hides([SECRET, lab.token])
 report.exit()
