@@ -1,5 +1,5 @@
-/* base/http/range.c - the Range header (RFC 9110, 14), with the judgement of
- * Swift: what is malformed is ignored; too many, or too many that overlap or go
+/* base/http/range.c - the Range header (RFC 9110, 14).
+ * What is malformed is ignored; too many, or too many that overlap or go
  * backwards, cost more than they are worth and are refused with 416. */
 #include <string.h>
 #include <strings.h>

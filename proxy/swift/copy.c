@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/mutant.h"
 #include "proxy/swift/cors.h"
+#include "proxy/swift/numbers.h"
 #include "proxy/swift/slo.h"
 #include "proxy/swift/symlink.h"
 
@@ -128,7 +129,7 @@ static int copy_range(struct call *c, const struct source *s, struct http_range 
     struct slice      header = http_header(c->rq, "Range");
 
     *ret = (struct http_range) { 0, s->size };
-    if (header.data && http_ranges(header, s->size, ranges, &count) == -ERANGE)
+    if (header.data && swift_ranges(header, s->size, ranges, &count) == -ERANGE)
         return 416;
     if (count > 1) {
         c->why = "Range is not supported with more than one range in a copy.";

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "proxy/aws/postform.h"
+#include "proxy/swift/numbers.h"
 #include "proxy/swift/put.h"
 #include "proxy/swift/tempurl.h"
 
@@ -94,8 +95,8 @@ WAITS static int upload_open(struct form *form, struct upload *upload, struct sl
     struct http_header headers[] = {
         {SLICE("Content-Type"), type.data ? type : form->reader.file_type},
         {SLICE("Content-Encoding"), encoding.data ? encoding : form->reader.file_encoding},
-        {SLICE("X-Delete-At"), field(form, "x_delete_at")},
-        {SLICE("X-Delete-After"), field(form, "x_delete_after")},
+        {SLICE("X-Delete-At"), slice_trim(field(form, "x_delete_at"))},
+        {SLICE("X-Delete-After"), slice_trim(field(form, "x_delete_after"))},
     };
     struct http_header *sent = rq->headers;
     uint32_t sent_count = rq->header_count, count = sizeof headers / sizeof *headers;
@@ -153,9 +154,9 @@ WAITS static int store_file(struct form *form)
         form->message = "max file count exceeded";
         return 0;
     }
-    if (field(form, "x_delete_at").size && !slice_u64(field(form, "x_delete_at"), &seconds))
+    if (field(form, "x_delete_at").size && !swift_integer(field(form, "x_delete_at"), &seconds))
         return refuse(form, 400, "x_delete_at not an integer: Unix timestamp required.");
-    if (field(form, "x_delete_after").size && !slice_u64(field(form, "x_delete_after"), &seconds))
+    if (field(form, "x_delete_after").size && !swift_integer(field(form, "x_delete_after"), &seconds))
         return refuse(form, 400, "x_delete_after not an integer: Number of seconds required.");
     int rc = authorise(form);
     if (rc)

@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include "proxy/swift/call.h"
+#include "proxy/swift/numbers.h"
 
 bool header_true(struct slice v)
 {
@@ -311,26 +312,19 @@ int object_xattr(struct call *c, Rs__ObjectMeta *meta, const char *xattr, struct
     return add_item(c, &meta->meta, &meta->n_meta, name, value);
 }
 
-static bool parse_signed(struct slice text, bool *ret_negative, uint64_t *ret)
-{
-    *ret_negative = text.size && text.data[0] == '-';
-    return slice_u64(*ret_negative ? slice_from(text, 1) : text, ret);
-}
-
 int object_expiry(struct call *c, bool *ret_given, uint64_t *ret_expires_s)
 {
     struct slice after = http_header(c->rq, "X-Delete-After"), at = http_header(c->rq, "X-Delete-At");
     uint64_t     now = (uint64_t)(env_wall(c->rq->env) / NS_PER_S), n;
-    bool         negative;
 
     *ret_given = false;
     *ret_expires_s = 0;
     if (after.size) {
-        if (!parse_signed(after, &negative, &n)) {
+        if (!swift_integer(after, &n)) {
             c->why = "Non-integer X-Delete-After";
             return 400;
         }
-        if (negative || n == 0) {
+        if (n == 0) {
             c->why = "X-Delete-After in past";
             return 400;
         }
@@ -340,11 +334,11 @@ int object_expiry(struct call *c, bool *ret_given, uint64_t *ret_expires_s)
         return 0;
     }
     if (at.size) {
-        if (!parse_signed(at, &negative, &n)) {
+        if (!swift_integer(at, &n)) {
             c->why = "Non-integer X-Delete-At";
             return 400;
         }
-        if (negative || n <= now) {
+        if (n <= now) {
             c->why = "X-Delete-At in past";
             return 400;
         }

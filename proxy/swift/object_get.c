@@ -9,6 +9,7 @@
 #include "proxy/swift/segment_rules.h"
 #include "proxy/swift/cors.h"
 #include "proxy/swift/etag.h"
+#include "proxy/swift/numbers.h"
 #include "proxy/swift/slo.h"
 #include "proxy/swift/tempurl.h"
 #include "proxy/swift/web.h"
@@ -320,7 +321,7 @@ WAITS static int object_answer(struct sender *sender)
         return 0;
     }
     if (range.data && !c->rq->head && range_applies(c, s)) {
-        if (http_ranges(range, s->size, sender->ranges, &sender->range_count) == -ERANGE) {
+        if (swift_ranges(range, s->size, sender->ranges, &sender->range_count) == -ERANGE) {
             object_reply(sender, 416);
             http_reply_headerf(c->rq, "Content-Range", "bytes */%llu", (unsigned long long)s->size);
             call_reply_rest(c, 416);

@@ -7,6 +7,7 @@
 #include "base/hex.h"
 #include "base/json.h"
 #include "base/mutant.h"
+#include "proxy/swift/numbers.h"
 
 enum { MANIFEST_ARENA_MAX = 8 * MANIFEST_BYTES_MAX };
 
@@ -14,31 +15,12 @@ enum { MANIFEST_ARENA_MAX = 8 * MANIFEST_BYTES_MAX };
 
 bool slo_range(struct slice range, uint64_t size, uint64_t *ret_first, uint64_t *ret_length)
 {
-    const uint8_t *dash = range.size ? memchr(range.data, '-', range.size) : NULL;
-    struct slice   a, b;
-    uint64_t       first, last;
+    struct http_range part;
 
-    if (!dash || size == 0)
+    if (swift_range(range, size, &part))
         return false;
-    a = slice_of(range.data, (size_t)(dash - range.data));
-    b = slice_from(range, a.size + 1);
-    if (a.size == 0) {
-        uint64_t n;
-        if (!slice_u64(b, &n) || n == 0)
-            return false;
-        first = n < size ? size - n : 0;
-        last = size - 1;
-    } else {
-        if (!slice_u64(a, &first) || first >= size)
-            return false;
-        last = size - 1;
-        if (b.size && (!slice_u64(b, &last) || last < first))
-            return false;
-        if (last >= size)
-            last = size - 1;
-    }
-    *ret_first = first;
-    *ret_length = last - first + 1;
+    *ret_first = part.first;
+    *ret_length = part.size;
     return true;
 }
 
@@ -325,7 +307,7 @@ WAITS static int segment_add(struct slo_build *b, const struct slo_item *item, b
     seg->etag = (ProtobufCBinaryData) { tag.size, (uint8_t *)(uintptr_t)tag.data };
     seg->container = (ProtobufCBinaryData) { item->container.size, (uint8_t *)(uintptr_t)item->container.data };
     seg->object = (ProtobufCBinaryData) { item->object.size, (uint8_t *)(uintptr_t)item->object.data };
-    bool all_of_nothing = item->ranged && seg->size == 0 && item->range.data[0] == '-';
+    bool all_of_nothing = item->ranged && seg->size == 0 && slice_starts(slice_trim(item->range), SLICE("-"));
     if (item->ranged && !all_of_nothing && !slo_range(item->range, seg->size, &seg->first, &seg->length))
         problem(b, item, "Unsatisfiable Range");
     if (manifest_kind(o.meta) == MANIFEST_DYNAMIC && seg->size == 0)

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "proxy/swift/account_acl.h"
 #include "proxy/swift/listing.h"
+#include "proxy/swift/numbers.h"
 #include "proxy/swift/slo.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -69,6 +70,10 @@ static void check_manifest(struct call *c, struct slice text)
     }
     if (slo_range(text, 1000, &first, &length))
         assert(length > 0 && first + length <= 1000);
+    struct http_range ranges[HTTP_RANGES_MAX];
+    if (swift_ranges(text, 1000, ranges, &count) == 0)
+        for (uint32_t i = 0; i < count; i++)
+            assert(ranges[i].size > 0 && ranges[i].first + ranges[i].size <= 1000);
 }
 
 static void check_headers_of(struct call *c, struct slice text)
