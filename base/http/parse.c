@@ -283,8 +283,8 @@ static int parse_headers(const struct http_head *head, struct http_request *rq, 
     return 0;
 }
 
-int http_form_parse(struct arena *arena, struct slice text, uint32_t max, struct http_query **ret_fields,
-                    uint32_t *ret_count)
+static int parse_fields(struct arena *arena, struct slice text, uint32_t max, enum http_stray stray, struct http_query **ret_fields,
+                        uint32_t *ret_count)
 {
     struct http_query *fields;
     uint32_t           count = text.size > 0, n = 0;
@@ -303,9 +303,9 @@ int http_form_parse(struct arena *arena, struct slice text, uint32_t max, struct
         const uint8_t *equals = memchr(pair.data, '=', pair.size);
         struct slice   name = slice_of(pair.data, equals ? (size_t)(equals - pair.data) : pair.size);
         struct slice   value = equals ? slice_from(pair, name.size + 1) : slice_of("", 0);
-        int            rc = http_unquote(arena, name, true, &fields[n].name);
+        int            rc = http_unquote_as(arena, name, true, stray, &fields[n].name);
         if (rc == 0)
-            rc = http_unquote(arena, value, true, &fields[n].value);
+            rc = http_unquote_as(arena, value, true, stray, &fields[n].value);
         if (rc)
             return rc;
         n++;
@@ -315,13 +315,18 @@ int http_form_parse(struct arena *arena, struct slice text, uint32_t max, struct
     return 0;
 }
 
+int http_form_parse(struct arena *arena, struct slice text, uint32_t max, struct http_query **ret_fields,
+                    uint32_t *ret_count)
+{
+    return parse_fields(arena, text, max, HTTP_STRAY_REFUSED, ret_fields, ret_count);
+}
+
 static int parse_query(struct http_request *rq, struct http_refusal *err)
 {
-    switch (http_form_parse(&rq->arena, rq->raw_query, HTTP_QUERY_MAX, &rq->query, &rq->query_count)) {
+    switch (parse_fields(&rq->arena, rq->raw_query, HTTP_QUERY_MAX, HTTP_STRAY_KEPT, &rq->query, &rq->query_count)) {
     case 0: return 0;
     case -E_LIMIT: return refuse(err, 400, "There are too many query parameters.");
-    case -ENOMEM: return refuse(err, 503, "Out of memory.");
-    default: return refuse(err, 400, "The query has an invalid percent-encoding.");
+    default: return refuse(err, 503, "Out of memory.");
     }
 }
 
@@ -352,8 +357,8 @@ static int parse_target(struct http_request *rq, bool swift, struct http_refusal
         rq->raw_query = slice_from(target, rq->raw_path.size + 1);
     if (rq->raw_path.size == 0)
         rq->raw_path = SLICE("/");
-    if (http_unquote(&rq->arena, rq->raw_path, false, &rq->path) != 0)
-        return refuse(err, 400, "The path has an invalid percent-encoding.");
+    if (http_unquote_as(&rq->arena, rq->raw_path, false, HTTP_STRAY_KEPT, &rq->path) != 0)
+        return refuse(err, 503, "Out of memory.");
     if (memchr(rq->path.data, 0, rq->path.size))   /* As Swift says it. */
         return refuse(err, swift ? 412 : 400, "Invalid UTF8 or contains NULL.");
     return parse_query(rq, err);

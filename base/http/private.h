@@ -35,6 +35,9 @@ int http_head_scan(struct http_head *head, struct slice bytes, struct http_refus
  * rq->arena must be set up before. -E_SYNTAX with '*err'; -ENOMEM likewise. */
 int http_head_parse(struct http_head *head, struct slice bytes, bool swift, struct http_request *rq,
                     struct http_refusal *err);
+/* What becomes of a '%' that begins no escape. Browsers send it as it was typed, so a request's target keeps it. */
+enum http_stray { HTTP_STRAY_REFUSED, HTTP_STRAY_KEPT };
+int http_unquote_as(struct arena *arena, struct slice text, bool plus_is_blank, enum http_stray stray, struct slice *ret_text);
 
 /* --- Connections. --- */
 enum { HTTP_IN_BYTES = 8192, HTTP_IN_ROOM_MIN = 1024 };

@@ -18,7 +18,7 @@ int http_path_split(struct http_request *rq, struct http_path *ret)
 
         if (ret->count == HTTP_SEGMENTS_MAX)
             return -E_LIMIT;
-        int rc = http_unquote(&rq->arena, raw, false, &ret->value[ret->count]);
+        int rc = http_unquote_as(&rq->arena, raw, false, HTTP_STRAY_KEPT, &ret->value[ret->count]);
         if (rc)
             return rc;
         ret->count++;

@@ -8,5 +8,7 @@
 const char *site_index_key(struct arena *arena, struct slice folder, struct slice index);
 /* Where a request for a folder without its last slash is redirected. NULL: no memory. */
 const char *site_folder_location(struct arena *arena, struct slice raw_path);
+/* Whether each '%' begins an escape. Amazon's S3 refuses other paths, and Swift serves them. */
+bool site_path_is_escaped(struct slice raw_path);
 
 #endif

@@ -5,7 +5,7 @@
 #include <unicode/ustring.h>
 
 #include "base/hex.h"
-#include "base/http/http.h"
+#include "base/http/private.h"
 
 static bool unreserved(uint8_t c)
 {
@@ -38,7 +38,7 @@ struct slice http_quote(struct arena *arena, struct slice text, const char *keep
     return slice_of(out, n);
 }
 
-int http_unquote(struct arena *arena, struct slice text, bool plus_is_blank, struct slice *ret_text)
+int http_unquote_as(struct arena *arena, struct slice text, bool plus_is_blank, enum http_stray stray, struct slice *ret_text)
 {
     if (text.size == 0) {
         *ret_text = slice_of("", 0);
@@ -63,14 +63,22 @@ int http_unquote(struct arena *arena, struct slice text, bool plus_is_blank, str
         } else {
             int high = i + 2 < text.size ? hex_digit(text.data[i + 1]) : -1;
             int low = i + 2 < text.size ? hex_digit(text.data[i + 2]) : -1;
-            if (high < 0 || low < 0)
+            if (high >= 0 && low >= 0) {
+                c = (uint8_t)(high * 16 + low);
+                i += 2;
+            } else if (stray == HTTP_STRAY_REFUSED) {
                 return -E_SYNTAX;
-            out[n++] = (uint8_t)(high * 16 + low);
-            i += 2;
+            }
+            out[n++] = c;
         }
     }
     *ret_text = slice_of(out, n);
     return 0;
+}
+
+int http_unquote(struct arena *arena, struct slice text, bool plus_is_blank, struct slice *ret_text)
+{
+    return http_unquote_as(arena, text, plus_is_blank, HTTP_STRAY_REFUSED, ret_text);
 }
 
 /* RFC 3629: no overlong forms, no surrogates, nothing past U+10FFFF. */

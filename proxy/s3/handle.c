@@ -1,6 +1,7 @@
 /* proxy/s3/handle.c - from host, path, method and subresource to the operation that answers. */
 #include "base/counter.h"
 #include "base/http/admission.h"
+#include "base/http/site.h"
 #include "base/log.h"
 #include "proxy/aws/auth.h"
 #include "proxy/aws/compiled.h"
@@ -36,7 +37,7 @@ static int find_names(struct s3_call *c)
 {
     struct slice path = c->rq->path, front = SLICE_NONE;
 
-    if (path.size == 0 || path.data[0] != '/')
+    if (path.size == 0 || path.data[0] != '/' || !site_path_is_escaped(c->rq->raw_path))
         return s3_error(c, S3_INVALID_URI);
     path = slice_from(path, 1);
     if (!c->rq->mounted)

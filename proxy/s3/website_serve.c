@@ -211,7 +211,8 @@ static int find_names(struct s3_call *c, struct slice bucket)
         return s3_error(c, S3_INVALID_BUCKET_NAME);
     text_lower(name);
     c->bucket = slice_str(name);
-    if (path.size == 0 || path.data[0] != '/' || !http_valid_utf8(path) || memchr(path.data, 0, path.size))
+    if (path.size == 0 || path.data[0] != '/' || !http_valid_utf8(path) || memchr(path.data, 0, path.size) ||
+        !site_path_is_escaped(c->rq->raw_path))
         return s3_error(c, S3_INVALID_URI);
     c->key = slice_from(path, 1);
     return c->key.size > S3_KEY_MAX ? s3_error(c, S3_KEY_TOO_LONG) : 0;

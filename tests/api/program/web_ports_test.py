@@ -75,6 +75,7 @@ def test_hosts():
     for host in 'docs.sites.test', 'docs.' + NAME, 's3.test':
         check(ask(host, '/api/identity/v3')[0] in (403, 404), host)
     check(ask(NAME, account + '/docs/index.html', headers={'X-Auth-Token': token})[2] == PAGE)
+    check(ask(NAME, '/?utm_campaign=20%off')[::2] == ask(NAME)[::2])
 
 
 def test_origin():
@@ -95,8 +96,8 @@ def test_origin():
 def test_plain():
     """The plain port serves websites, redirects browsers, and refuses credentials"""
     check(ask('docs.sites.test', port=HTTP)[::2] == (200, PAGE))
-    status, headers, _ = ask(f'{NAME}:{HTTP}', '/docs/index.html?a=%20', port=HTTP)
-    check((status, headers['Location']) == (307, f'https://{NAME}:{HTTPS}/docs/index.html?a=%20'))
+    status, headers, _ = ask(f'{NAME}:{HTTP}', '/docs/index.html?a=%20%off', port=HTTP)
+    check((status, headers['Location']) == (307, f'https://{NAME}:{HTTPS}/docs/index.html?a=%20%off'))
     for options in ({'signed': True}, {'headers': {'X-Auth-Token': token}}, {'headers': {'X-Storage-Pass': 'x'}},
                     {'method': 'PUT', 'body': b'x'}, {'path': account + '/docs/index.html?temp_url_sig=1'}):
         status, _, body = ask(NAME, port=HTTP, **{'path': '/docs/index.html', **options})

@@ -3,8 +3,8 @@
 import json
 import subprocess
 
-from testkit.cloud import PROGRAM, Client, Cloud, Report, check
-from testkit.s3_client import clients, fails, new_bucket
+from testkit.cloud import BROWSER_QUERIES, PROGRAM, Client, Cloud, Report, check
+from testkit.s3_client import client, clients, fails, new_bucket
 
 INDEX = {'IndexDocument': {'Suffix': 'index.html'}}
 PAGES = {**INDEX, 'ErrorDocument': {'Key': 'error.html'}}
@@ -133,6 +133,25 @@ def test_a_redirect_joins_two_queries():
     check(site.redirect('/a?x=1') == (301, 'http://a.test/find?page=a&x=1'))
 
 
+def test_links_as_browsers_send_them():
+    site = Site({**INDEX, 'RoutingRules': [rule({'KeyPrefixEquals': 'old/'}, ReplaceKeyPrefixWith='')]},
+                'index.html', '100%', 'a|[b]^')
+    signer = client(cloud, s3.keys['access'], s3.keys['secret'], signature_version='s3v4')
+    signed = signer.generate_presigned_url('get_object', {'Bucket': site.bucket, 'Key': '100%',
+                                                          'ResponseContentType': 'text/20%off'})
+    signed = signed[signed.index(f'/{site.bucket}/'):]
+    for query in BROWSER_QUERIES:
+        check(site.page('/?' + query) == (200, 'page index.html'), query)
+        check(http.raw('GET', f'/{site.bucket}/index.html?{query}')[::2] == (200, b'page index.html'), query)
+        check(http.raw('GET', f'{signed}&{query}')[0] == 403, query)
+    check(site.redirect('/old/?a=20%off%20') == (301, f'http://{site.host}/?a=20%off%20'))
+    check(site.page('/a|[b]^') == (200, 'page a|[b]^') and site.page('/100%25') == (200, 'page 100%'))
+    check(http.raw('GET', signed.replace('20%25off', '20%off'))[1]['content-type'] == 'text/20%off')
+    for status, _, body in site.ask('/100%'), http.raw('GET', signed.replace('100%25', '100%')):
+        check(status == 400 and b'InvalidURI' in body)
+    check(site.page('/', Range='bytes = 0 - 3') == (200, 'page index.html'))
+
+
 def test_a_site_serves_no_api():
     site = Site(INDEX)
     site.put('private', 'private')
@@ -195,7 +214,7 @@ with Cloud('--no-compute', '--s3-website-host', '*.sites.test', '--s3-website-ho
     for test in (test_pages, test_errors, test_redirects, test_a_site_serves_no_api, test_cors,
                  test_a_policy_for_pages_gives_404, test_every_loop_sees_a_change_at_once,
                  test_rules_for_failed_conditions, test_a_redirect_joins_two_queries, test_a_host_must_fit_a_bucket,
-                 test_bad_configurations_change_nothing):
+                 test_links_as_browsers_send_them, test_bad_configurations_change_nothing):
         with report.test('s3_website__' + test.__name__[len('test_'):]):
             test()
 report.exit()

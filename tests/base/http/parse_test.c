@@ -96,6 +96,19 @@ static void head__fields_of_a_request(void **state)
     parsed_done(&p);
 }
 
+static void head__a_percent_sign_without_an_escape_is_itself(void **state)
+{
+    static const char text[] = "GET /%zz%20%%32%30%2?a=20%off+%41%&%=%2 HTTP/1.1\r\n" HOST "\r\n";
+    struct parsed     p;
+    (void)state;
+
+    assert_int_equal(parse_bytes(&p, text, sizeof text - 1, true), 0);
+    assert_slice(p.rq.path, "/%zz %20%2");
+    assert_slice(http_query(&p.rq, "a"), "20%off A%");
+    assert_slice(http_query(&p.rq, "%"), "%2");
+    parsed_done(&p);
+}
+
 static void head__connection_and_version_decide_keep_alive(void **state)
 {
     static const struct { const char *text; bool keep; } cases[] = {
@@ -166,9 +179,6 @@ static void head__bad_requests_are_refused(void **state)
         { 400, "GET * HTTP/1.1\r\n" HOST "\r\n" },
         { 400, "GET /a#b HTTP/1.1\r\n" HOST "\r\n" },
         { 400, "GET /a\x7f HTTP/1.1\r\n" HOST "\r\n" },
-        { 400, "GET /%zz HTTP/1.1\r\n" HOST "\r\n" },
-        { 400, "GET /%2 HTTP/1.1\r\n" HOST "\r\n" },
-        { 400, "GET /?a=%2 HTTP/1.1\r\n" HOST "\r\n" },
         { 412, "GET /%00 HTTP/1.1\r\n" HOST "\r\n" },
         { 400, "GET http:///x HTTP/1.1\r\n" HOST "\r\n" },
         { 400, "CONNECT h:80 HTTP/1.1\r\n" HOST "\r\n" },
@@ -347,6 +357,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(head__fields_of_a_request),
+        cmocka_unit_test(head__a_percent_sign_without_an_escape_is_itself),
         cmocka_unit_test(head__connection_and_version_decide_keep_alive),
         cmocka_unit_test(head__good_requests_are_accepted),
         cmocka_unit_test(head__bad_requests_are_refused),

@@ -27,6 +27,8 @@ from testkit import observed, undo
 TOP = str(Path(__file__).resolve().parents[3])
 PROGRAM = os.environ.get('RINGSTACK', os.path.join(TOP, 'bin/ringstack'))
 PASSWORD = 'test-password'
+# Browsers send these as they are.
+BROWSER_QUERIES = 'utm_campaign=20%off', 'a=100%', '%&%2=%%41', 'q=caf%e9%00', 'a[]={b|c}^`\\', 'a=?b==;c&&=d'
 RANKS = 13
 
 

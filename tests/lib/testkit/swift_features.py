@@ -5,12 +5,13 @@ import json
 import time
 import urllib.parse
 
-from testkit.cloud import Report, check, md5, payload
+from testkit.cloud import BROWSER_QUERIES, Report, check, md5, payload
 from testkit.glance import Api
 from testkit.keystone import keystone
 
 report = Report()
 MARKER = 'application/x-deleted;swift_versions_deleted=1'
+LATEST = '9999999999'
 
 
 class Swift:
@@ -185,6 +186,10 @@ def test_form_post(s, anonymous):
     location = post(303, {'d': b'1', 'no': b'2'}, max_file_count=1, redirect='https://app.example/done?a=1')[0]
     check(urllib.parse.unquote(location['location']).endswith('?a=1&status=400&message=max file count exceeded'))
     check([r['name'] for r in s.listing('/form')] == ['in/a', 'in/c', 'in/d', 'in/dir/b'])
+    for name in 'x_delete_at', 'x_delete_after':
+        post(201, {name: b'x'}, **{name: ' +' + '9' * 100 + '\n'})
+        check(s(200, 'HEAD', '/form/in/' + name)[0]['x-delete-at'] == LATEST)
+        check(b'not an integer' in post(400, {'no': b'x'}, **{name: '1e10'})[1])
 
 
 def test_temporary_urls(s, anonymous):
@@ -232,6 +237,59 @@ def test_manifests_and_expiry(s):
     s(204, 'DELETE', '/slo/o', {'X-If-Delete-At': at})
 
 
+def test_ranges_as_swift_reads_them(s):
+    data = payload(1, 2000)
+    s.put('/ranges')
+    s.put('/ranges/o', data)
+    s.put('/ranges/empty')
+    for header, part in (('bytes = 0 - 999', data[:1000]), ('By tes=+1_0-1 9', data[10:20]), ('bytes= - 5', data[-5:]),
+                         ('bytes=1990 -' + '9' * 100, data[1990:]), ('bytes=5 - , 2000-', data[5:])):
+        check(s(206, 'GET', '/ranges/o', {'Range': header})[1] == part, header)
+        s(201, 'COPY', '/ranges/o', {'Range': header, 'Destination': 'ranges/copy'})
+        check(s.get('/ranges/copy') == part, header)
+        if ',' not in header:
+            segment = {'path': 'ranges/o', 'range': header.split('=')[1]}
+            s.put('/ranges/slo?multipart-manifest=put', json.dumps([segment]).encode())
+            check(s.get('/ranges/slo') == part, header)
+    for header in '0-+9', '0-1_0', '1__0-20', '_1-20', '5 - 4', '0-1,', ' - ', '--1', '45', '':
+        check(s(200, 'GET', '/ranges/o', {'Range': 'bytes=' + header})[1] == data, header)
+    falling = [f'{n}-{n}' for n in range(8, 0, -1)]
+    for status, ranges in ((206, ['0-9'] * 4), (416, ['0-9', '1-9', '2-9']), (206, falling[1:]), (416, falling),
+                           (206, [f'{n}-{n}' for n in range(50)]), (416, [f'{n}-{n}' for n in range(51)]),
+                           (416, ['- 0']), (416, ['9' * 100 + ' -'])):
+        s(status, 'GET', '/ranges/o', {'Range': 'bytes=' + ','.join(ranges)})
+    s(200, 'GET', '/ranges/empty', {'Range': 'bytes = - 5'})
+    s(416, 'GET', '/ranges/empty', {'Range': 'bytes = 0 -'})
+
+
+def test_expiry_as_swift_reads_it(s):
+    s.put('/late')
+    for name in 'X-Delete-At', 'X-Delete-After':
+        for value in '9' * 100, str(2 ** 64), '+10_000_000_000', '0' * 100 + LATEST:
+            for status, method, source, more in ((201, 'PUT', 'o', {}), (202, 'POST', 'o', {}),
+                                                 (201, 'COPY', 'plain', {'Destination': 'late/o'})):
+                s.put('/late/plain')
+                s.put('/late/o')
+                s(status, method, '/late/' + source, {name: value, **more}, b'')
+                check(s(200, 'HEAD', '/late/o')[0]['x-delete-at'] == LATEST, (name, value, method))
+        for why, value in (b'in past', '-' + '9' * 100), (b'Non-int', '9 9'), (b'Non-int', '9_'), (b'Non-int', '+'):
+            check(why in s(400, 'POST', '/late/o', {name: value})[1], value)
+
+
+def test_links_as_browsers_send_them(s, anonymous):
+    s.put('/site', headers={'X-Container-Read': '.r:*,.rlistings', 'X-Container-Meta-Web-Index': 'index.html'})
+    s.put('/signed', headers={'X-Container-Meta-Temp-URL-Key': 'k'})
+    for name in '/site/index.html', '/site/100%25%20off/index.html', '/signed/100%25':
+        s.put(name, b'page')
+    link = temp_url(s, 'GET', '/signed/100%')
+    for query in BROWSER_QUERIES:
+        for path in '/site/?', '/site/index.html?', '/site/100%%20off/?', link + '&':
+            check(anonymous.get(path + query) == b'page', path + query)
+    check(anonymous(301, 'GET', '/site/100%%20off')[0]['location'].endswith('/site/100%%20off/'))
+    check("''20%25off" in anonymous(200, 'GET', link + '&filename=20%off')[0]['content-disposition'])
+    anonymous(401, 'GET', link.replace('100%', '100%%'))
+
+
 def new_user(cloud, token, name, role):
     def create(kind, **fields):
         return keystone(cloud, 'POST', f'/{kind}s', {kind: fields}, token)[0][kind]['id']
@@ -245,9 +303,10 @@ def new_user(cloud, token, name, role):
 
 def run_portable(s, anonymous):
     """What needs neither Keystone nor S3."""
-    for test in (test_versioning, test_archives, test_manifests_and_expiry):
+    for test in (test_versioning, test_archives, test_manifests_and_expiry, test_ranges_as_swift_reads_them,
+                 test_expiry_as_swift_reads_it):
         with report.test(test.__name__):
             test(s)
-    for test in (test_symlinks, test_cors, test_form_post, test_temporary_urls):
+    for test in (test_symlinks, test_cors, test_form_post, test_temporary_urls, test_links_as_browsers_send_them):
         with report.test(test.__name__):
             test(s, anonymous)
