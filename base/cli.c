@@ -211,7 +211,7 @@ int cli_parse(const struct cli_command *command, int argc, char **argv, int *ret
         } else if (options && arg[0] == '-' && arg[1]) {
             return cli_usage(command, "unknown option '%s'", arg);
         } else if (operands == command->operands_max) {
-            return cli_usage(command, "too many operands at '%s'", arg);
+            return cli_usage(command, "too many operands at '%s': the command takes up to %u", arg, command->operands_max);
         } else {
             argv[1 + operands++] = arg;
         }

@@ -11,7 +11,7 @@
 
 #define ENTRIES_PATH "/recycle-bin/entries"
 
-enum { POLL_MS = 250, OPERANDS_MAX = 1000 };
+enum { POLL_MS = 250 };
 
 static const struct recovery_kind entries = {
     ENTRIES_PATH,
@@ -186,7 +186,7 @@ static int empty_bin(int argc, char **argv)
         "Erase the named entries, or those of all projects, for good. For an admin." RECOVERY_LOGIN,
         "[ENTRY...]",
         0,
-        OPERANDS_MAX,
+        UINT32_MAX,
         options};
     int status = recovery_begin(&c, argc, argv);
     if (status >= 0)

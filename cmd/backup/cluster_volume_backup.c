@@ -271,7 +271,7 @@ static int run_verify(int argc, char **argv)
         CLI_END};
     struct client c = {{"ringstack cluster volume-backup verify",
                         "Read all that it takes to restore volume backups, and check it.", "[ID...]", 0,
-                        CLI_LIST_MAX, options},
+                        UINT32_MAX, options},
                        .has_json = true};
     int status = client_parse(&c, argc, argv);
 
