@@ -18,10 +18,10 @@
 #include "compute/import/bundle.h"
 
 enum {
-    READS_MAX = 1024,
+    READS_MAX = 8 * OVA_MEMBERS_MAX, /* Requests that ask for pieces, before one answer. */
     SCAN_BYTES = 1024 * 1024,
-    RECHECK_BYTES = 16 * 1024 * 1024, /* Between looks at the other files during an upload. */
-    RUN_BYTES = 128 * 1024,           /* Of data in one run of a sparse upload. */
+    RECHECK_S = 2,          /* Between looks at the other files during an upload. */
+    RUN_BYTES = 128 * 1024, /* Of data in one run of a sparse upload. */
     RUN_HEADER_BYTES = 16,
     PAUSE_MS = 2000,
     LOGIN_S = 60,   /* An import outlasts a token, so it logs in again after this time. */
@@ -30,13 +30,15 @@ enum {
 
 struct importer {
     struct api_client *api;
-    time_t logged_in, reported;
+    time_t logged_in, reported, checked;
     struct error err;
     bool json;
     json_t *body, *options, *files; /* The first owns the others. */
     json_t *answer;
     const json_t *state; /* In the answer. */
-    int fds[BUNDLE_FILES_MAX];
+    json_t *paths;       /* Of the files, as keys. */
+    int fd; /* Only one file is open, as a machine may have more than a process may open. -1: none. */
+    size_t open_index;
     bool is_device[BUNDLE_FILES_MAX];
     bool was_read[BUNDLE_FILES_MAX]; /* The other files are not the machine's. */
     XXH3_state_t *checksum;          /* Of the block device that is being read. */
@@ -46,6 +48,7 @@ struct importer {
     size_t range;
     int64_t range_sent, sent, total; /* Holes count as sent. */
     uint8_t *run;                    /* Of a sparse upload. */
+    uint64_t zeros;                  /* Read, and left to the next run. */
     struct slice unsent;             /* In 'run'. */
 };
 
@@ -62,24 +65,36 @@ static json_int_t checksum_of(const struct importer *c)
     return (json_int_t)(XXH3_64bits_digest(c->checksum) >> 1 | 1);
 }
 
+static int open_file(struct importer *c, size_t index, const char *path)
+{
+    if (c->fd >= 0 && c->open_index == index)
+        return 0;
+    if (c->fd >= 0)
+        close(c->fd);
+    c->open_index = index;
+    c->fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    return c->fd < 0 ? error_set(&c->err, -EIO, "%s: %s", path, strerror(errno)) : 0;
+}
+
 static int add_file(struct importer *c, const char *path)
 {
     size_t count = json_array_size(c->files);
     struct stat st;
 
-    for (size_t i = 0; i < count; i++)
-        if (same_text(json_text_of(json_array_get(c->files, i), "name"), path))
-            return 0;
+    if (json_object_get(c->paths, path))
+        return 0;
     if (count == BUNDLE_FILES_MAX)
         return error_set(&c->err, -E_LIMIT, "an import takes up to %d files", BUNDLE_FILES_MAX);
-    int fd = c->fds[count] = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (fd < 0 || fstat(fd, &st))
+    if (open_file(c, count, path))
+        return -EIO;
+    if (fstat(c->fd, &st))
         return error_set(&c->err, -EIO, "%s: %s", path, strerror(errno));
     if (!S_ISREG(st.st_mode) && !S_ISBLK(st.st_mode))
         return error_set(&c->err, -EINVAL, "%s is neither a file nor a block device", path);
     c->is_device[count] = S_ISBLK(st.st_mode);
-    if (json_array_append_new(c->files, json_pack("{s:s, s:I, s:I, s:[]}", "name", path, "size",
-                                                  (json_int_t)lseek(fd, 0, SEEK_END), "modified",
+    if (json_object_set_new(c->paths, path, json_true()) ||
+        json_array_append_new(c->files, json_pack("{s:s, s:I, s:I, s:[]}", "name", path, "size",
+                                                  (json_int_t)lseek(c->fd, 0, SEEK_END), "modified",
                                                   c->is_device[count] ? 0 : modified_ms(&st), "pieces")))
         return error_set(&c->err, -EINVAL, "the name %s is not UTF-8", path);
     return 0;
@@ -100,11 +115,12 @@ static int check_unchanged(struct importer *c)
     for (size_t i = 0; (file = json_array_get(c->files, i)); i++) {
         if (c->is_device[i] || !c->was_read[i])
             continue;
-        if (fstat(c->fds[i], &st))
+        if (stat(json_text_of(file, "name"), &st))
             return error_set(&c->err, -EIO, "%s: %s", json_text_of(file, "name"), strerror(errno));
         if (modified_ms(&st) != json_number_of(file, "modified"))
             return fail_changed(c, file);
     }
+    c->checked = time(NULL);
     return 0;
 }
 
@@ -116,9 +132,11 @@ static int read_range(struct importer *c, const json_t *range, int64_t skip, voi
 
     if (!file)
         return error_set(&c->err, -EINVAL, "the cloud asks for a file that was not given");
+    if (open_file(c, index, json_text_of(file, "name")))
+        return -EIO;
     c->was_read[index] = true;
-    ssize_t got = pread(c->fds[index], out, size, json_number_of(range, "offset") + skip);
-    if (got < 0 || fstat(c->fds[index], &st))
+    ssize_t got = pread(c->fd, out, size, json_number_of(range, "offset") + skip);
+    if (got < 0 || fstat(c->fd, &st))
         return error_set(&c->err, -EIO, "%s: %s", json_text_of(file, "name"), strerror(errno));
     json_int_t expected = json_number_of(file, "modified"),
                modified = c->is_device[index] ? expected : modified_ms(&st);
@@ -155,6 +173,16 @@ static int add_piece(struct importer *c, const json_t *range)
     return rc;
 }
 
+static int add_pieces(struct importer *c)
+{
+    const json_t *ranges = json_object_get(c->state, "reads");
+    int rc = add_piece(c, json_object_get(c->state, "read"));
+
+    for (size_t i = 1; rc == 0 && i < json_array_size(ranges); i++)
+        rc = add_piece(c, json_array_get(ranges, i));
+    return rc;
+}
+
 /* --- Requests. --- */
 
 static bool has_status(const struct importer *c, const char *status)
@@ -181,7 +209,7 @@ static int ask(struct importer *c, const char *action)
             break;
         if (!has_status(c, "reading"))
             return 0;
-        if (add_piece(c, json_object_get(c->state, "read")))
+        if (add_pieces(c))
             return -EIO;
     }
     return error_set(&c->err, -EIO, "the cloud gives no plan");
@@ -199,40 +227,50 @@ static void report_progress(struct importer *c)
             (int)(100 * c->sent / c->total), terminal && c->sent < c->total ? '\r' : '\n');
 }
 
+/* The range that has the upload's next byte. NULL: the end. */
+static const json_t *current_range(struct importer *c)
+{
+    const json_t *range;
+
+    while ((range = json_array_get(c->ranges, c->range)) && c->range_sent == json_number_of(range, "size")) {
+        c->range++;
+        c->range_sent = 0;
+    }
+    return range;
+}
+
 static size_t next_bytes(void *ctx, char *out, size_t size)
 {
     struct importer *c = ctx;
+    const json_t *range = current_range(c);
 
-    for (const json_t *range; (range = json_array_get(c->ranges, c->range)); c->range++, c->range_sent = 0) {
-        size_t left = (size_t)(json_number_of(range, "size") - c->range_sent);
-
-        if (left == 0)
-            continue;
-        size = size < left ? size : left;
-        if (read_range(c, range, c->range_sent, out, size))
-            return SIZE_MAX;
-        c->range_sent += (int64_t)size;
-        c->sent += (int64_t)size;
-        if ((c->sent == c->total || c->sent % RECHECK_BYTES < (int64_t)size) && check_unchanged(c))
-            return SIZE_MAX;
-        report_progress(c);
-        return size;
-    }
-    return 0;
+    if (!range)
+        return 0;
+    size_t left = (size_t)(json_number_of(range, "size") - c->range_sent);
+    size = size < left ? size : left;
+    if (read_range(c, range, c->range_sent, out, size))
+        return SIZE_MAX;
+    c->range_sent += (int64_t)size;
+    c->sent += (int64_t)size;
+    if ((c->sent == c->total || time(NULL) - c->checked >= RECHECK_S) && check_unchanged(c))
+        return SIZE_MAX;
+    report_progress(c);
+    return size;
 }
 
 /* Passes the hole at the upload's place, if there is one, and returns its size. The range's last byte is left to
  * next_bytes(), which notices a file that has changed. A block device tells of no holes. */
 static int64_t skip_hole(struct importer *c)
 {
-    const json_t *range = json_array_get(c->ranges, c->range);
+    const json_t *range = current_range(c);
     size_t index = (size_t)json_number_of(range, "file");
     int64_t at = json_number_of(range, "offset") + c->range_sent,
             size = json_number_of(range, "size") - c->range_sent - 1;
 
-    if (size <= 0 || index >= json_array_size(c->files) || c->is_device[index])
+    if (size <= 0 || index >= json_array_size(c->files) || c->is_device[index] ||
+        open_file(c, index, json_text_of(json_array_get(c->files, index), "name")))
         return 0;
-    off_t data = lseek(c->fds[index], at, SEEK_DATA);
+    off_t data = lseek(c->fd, at, SEEK_DATA);
     if (data < 0 && errno != ENXIO)
         return 0;
     if (data >= 0 && data - at < size)
@@ -242,26 +280,40 @@ static int64_t skip_hole(struct importer *c)
     return size;
 }
 
-/* As compute/image/decode.h describes. Zeros that were written are left out like holes. */
+static bool is_zero(const uint8_t *data, size_t size)
+{
+    return data[0] == 0 && memcmp(data, data + 1, size - 1) == 0;
+}
+
+/* As compute/image/decode.h describes. Zeros that were written are left out like holes. Returns as next_bytes(). */
+static size_t make_run(struct importer *c)
+{
+    uint8_t *data = c->run + RUN_HEADER_BYTES;
+    uint64_t zeros = c->zeros + (uint64_t)skip_hole(c);
+    size_t count = next_bytes(c, (char *)data, RUN_BYTES), first = 0, end = count;
+
+    if (count == SIZE_MAX || (count == 0 && zeros == 0))
+        return count;
+    if (count && is_zero(data, count))
+        first = count;
+    while (first < end && data[first] == 0)
+        first++;
+    while (first < end && data[end - 1] == 0)
+        end--;
+    c->zeros = count - end;
+    put_u64be(c->run + first, zeros + first);
+    put_u64be(c->run + first + sizeof zeros, end - first);
+    c->unsent = slice_of(c->run + first, RUN_HEADER_BYTES + end - first);
+    return c->unsent.size;
+}
+
 static size_t next_sparse_bytes(void *ctx, char *out, size_t size)
 {
     struct importer *c = ctx;
+    size_t ready = c->unsent.size ? c->unsent.size : make_run(c);
 
-    if (c->unsent.size == 0) {
-        char *data = (char *)c->run + RUN_HEADER_BYTES;
-        uint64_t zeros = (uint64_t)skip_hole(c);
-        size_t count = next_bytes(c, data, RUN_BYTES);
-
-        if (count == 0 || count == SIZE_MAX)
-            return count;
-        if (data[0] == 0 && memcmp(data, data + 1, count - 1) == 0) {
-            zeros += count;
-            count = 0;
-        }
-        put_u64be(c->run, zeros);
-        put_u64be(c->run + sizeof zeros, count);
-        c->unsent = slice_of(c->run, RUN_HEADER_BYTES + count);
-    }
+    if (ready == 0 || ready == SIZE_MAX)
+        return ready;
     size = size < c->unsent.size ? size : c->unsent.size;
     memcpy(out, c->unsent.data, size);
     c->unsent = slice_from(c->unsent, size);
@@ -448,7 +500,7 @@ int cmd_import(int argc, char **argv)
     static const char *const members[] = {"name", "flavor", "firmware", "disk_bus", "nic_model"};
     const char *values[sizeof members / sizeof members[0]] = {0};
     struct cli_list networks = {0}, disks = {0};
-    struct importer c = {0};
+    struct importer c = {.fd = -1};
     bool dry_run = false, yes = false, cancel = false;
     const struct cli_option options[] = {
         {"network", CLI_LIST, "[FROM=]TO",
@@ -475,7 +527,7 @@ int cmd_import(int argc, char **argv)
                    "Proxmox VE configuration and its disks. Run it again to resume. Logs in with the OS_* "
                    "variables.",
         .operands = "FILE...",
-        .operands_max = BUNDLE_FILES_MAX,
+        .operands_max = UINT32_MAX,
         .options = options};
     int operands = 0, status = cli_parse(&command, argc, argv, &operands), rc = 0;
 
@@ -488,9 +540,10 @@ int cmd_import(int argc, char **argv)
     c.body = json_pack("{s:{s:[]}}", "import", "files");
     c.options = json_object_get(c.body, "import");
     c.files = json_object_get(c.options, "files");
+    c.paths = json_object();
     c.checksum = XXH3_createState();
     c.run = malloc(RUN_HEADER_BYTES + RUN_BYTES);
-    if (!c.checksum || !c.run)
+    if (!c.paths || !c.checksum || !c.run)
         rc = error_set(&c.err, -ENOMEM, "out of memory");
     for (size_t i = 0; i < sizeof members / sizeof members[0]; i++)
         if (values[i] && json_object_set_new(c.options, members[i], json_string(values[i])))
@@ -507,6 +560,9 @@ int cmd_import(int argc, char **argv)
     }
     json_decref(c.answer);
     json_decref(c.body);
+    json_decref(c.paths);
+    if (c.fd >= 0)
+        close(c.fd);
     XXH3_freeState(c.checksum);
     free(c.run);
     api_client_free(c.api);

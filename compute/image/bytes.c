@@ -355,6 +355,20 @@ int image_sink_skip(struct image_sink *s, uint64_t size, struct error *err)
     return 0;
 }
 
+int image_sink_seek(struct image_sink *s, uint64_t offset, struct error *err)
+{
+    assert(!s->resumes && offset <= s->announced && offset % DISK_SECTOR == 0 && s->size % DISK_SECTOR == 0);
+    if (offset == s->size)
+        return 0;
+    s->skipped = true;
+    int rc = s->piece && s->piece->size ? submit(s, err) : 0;
+    if (rc)
+        return rc;
+    s->piece = piece_free(s->piece);
+    s->size = offset;
+    return 0;
+}
+
 int image_sink_end(struct image_sink *s, struct image_sums *ret_sums, struct error *err)
 {
     struct image_sums sums = { .size = s->size };

@@ -38,6 +38,9 @@ WAITS int image_sink_write(struct image_sink *sink, struct slice bytes, struct e
 void      image_sink_expect(struct image_sink *sink, uint64_t size);
 /* Adds zeros at a cost that does not grow with their number, so the sums may end up "". Not after image_sink_resume(). */
 WAITS int image_sink_skip(struct image_sink *sink, uint64_t size, struct error *err);
+/* The next bytes go to 'offset', which may lie before others. Offsets and sizes are then whole sectors, and the last offset is the size
+ * that was expected. The sums may end up "". */
+WAITS int image_sink_seek(struct image_sink *sink, uint64_t offset, struct error *err);
 /* Everything is durable, and the snapshot made. */
 WAITS int image_sink_end(struct image_sink *sink, struct image_sums *ret_sums, struct error *err);
 /* Accepts NULL; returns NULL. The disk stays, also when it was never finished: it is the caller's to delete. */

@@ -5,6 +5,8 @@
  *       '---- it failed ----'
  *
  * The record names the disk before there is one, and the process that writes to it: so a crash leaves nothing behind (store.c). */
+#include <assert.h>
+
 #include "base/schedule/fair_share.h"
 #include "base/schedule/flow_usage.h"
 #include "base/log.h"
@@ -26,9 +28,17 @@ struct upload {
     Rs__GlanceImage  *image;             /* As it was at the beginning. */
 };
 
+static_assert(DECODE_FILE_MAX == DISK_SIZE_MAX && (int)DECODE_PROPERTY_MAX == (int)GLANCE_VALUE_MAX, "an import knows the limits");
+
 /* --- Beginning. --- */
 
-static int judge(struct rest_call *call, const Rs__GlanceImage *image, bool stage)
+/* The file of a machine's disk may be as large as a volume. */
+static uint64_t size_max(const Rs__GlanceImage *image, bool encoded)
+{
+    return encoded && image_has_import_tag(image) ? DECODE_FILE_MAX : GLANCE_SIZE_MAX;
+}
+
+static int judge(struct rest_call *call, const Rs__GlanceImage *image, bool stage, bool encoded)
 {
     if (strcmp(image->status, "queued") != 0)
         return rest_fail(call, 409, "Image status transition from %s to %s is not allowed", image->status, stage ? "uploading" : "saving");
@@ -39,8 +49,8 @@ static int judge(struct rest_call *call, const Rs__GlanceImage *image, bool stag
     /* The holes of any other image would be hashed, and hold up everybody's checksums. */
     if (slice_is(http_header(call->rq, "Content-Type"), DECODE_SPARSE_TYPE) && !image_has_import_tag(image))
         return rest_fail(call, 400, "Only the image of a machine import takes a sparse upload.");
-    if (http_body_left(call->rq) != UINT64_MAX && http_body_left(call->rq) > GLANCE_SIZE_MAX)
-        return rest_fail(call, 413, "The incoming image is too large: up to %llu bytes are taken.", (unsigned long long)GLANCE_SIZE_MAX);
+    if (http_body_left(call->rq) != UINT64_MAX && http_body_left(call->rq) > size_max(image, encoded))
+        return rest_fail(call, 413, "The incoming image is too large: up to %llu bytes are taken.", (unsigned long long)size_max(image, encoded));
     return glance_claim(call, image->owner, GLANCE_UPLOADING, 1) ?: glance_claim(call, image->owner, stage ? GLANCE_STAGING : GLANCE_ROOM, 0);
 }
 
@@ -53,7 +63,7 @@ WAITS static int begin(struct upload *u)
     struct slice                wanted = http_header(call->rq, "X-Image-Meta-Store");
     const struct policy        *store = wanted.size ? glance_store_open(u->glance, wanted) : glance_store_default(u->glance);
 
-    if (image == NULL || judge(call, image, u->stage))
+    if (image == NULL || judge(call, image, u->stage, u->encoded))
         return call->status;
     if (store == NULL)
         return rest_fail(call, 400, "There is no store '%.*s'.", (int)(wanted.size < 100 ? wanted.size : 100), (const char *)wanted.data);
@@ -208,7 +218,7 @@ static const char *decoding_of(const struct upload *u)
 
 WAITS static int receive_encoded(struct upload *u, struct image_sink *sink, struct error *err)
 {
-    int rc = image_decode(u->call->rq, decoding_of(u), GLANCE_SIZE_MAX, sink, err);
+    int rc = image_decode(u->call->rq, decoding_of(u), size_max(u->image, true), sink, err);
 
     if (rc == -EILSEQ)
         return rest_fail(u->call, 415, "The image cannot be used: %s.", err->text);

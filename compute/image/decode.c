@@ -10,7 +10,7 @@
 #include "base/hex.h"
 #include "base/text.h"
 #include "compute/image/bytes.h"
-#include "compute/image/vmdk_join.h"
+#include "compute/image/vmdk_split.h"
 
 enum { INPUT_BYTES = 256 * 1024, GZIP_ONLY = 16 + MAX_WBITS };
 
@@ -18,8 +18,8 @@ struct decoder {
     struct http_request *rq;
     struct image_sink *sink;
     struct error *err;
-    uint64_t room; /* Bytes that the image may still get. */
-    EVP_MD_CTX *digest;
+    uint64_t room;                /* Bytes that the image may still get. */
+    EVP_MD_CTX *digest, *digests; /* Of a part, and of the digests of several. */
     bool gzip, sparse;
     uint64_t zeros, data, later; /* Bytes of a sparse file to come: in this run, and after it. */
     z_stream stream;
@@ -106,10 +106,8 @@ static void hash_input(void *arg)
     EVP_DigestUpdate(d->digest, d->input, d->size);
 }
 
-WAITS static int read_exactly(void *ctx, uint8_t *out, size_t size)
+WAITS static int read_exactly(struct decoder *d, uint8_t *out, size_t size)
 {
-    struct decoder *d = ctx;
-
     for (size_t got = 0; size; out += got, size -= got) {
         int rc = http_body_read(d->rq, out, size, &got);
 
@@ -119,9 +117,8 @@ WAITS static int read_exactly(void *ctx, uint8_t *out, size_t size)
     return 0;
 }
 
-WAITS static int write_plain(void *ctx, struct slice bytes)
+WAITS static int write_plain(struct decoder *d, struct slice bytes)
 {
-    struct decoder *d = ctx;
     int rc = take_room(d, bytes.size);
 
     return rc ? rc : image_sink_write(d->sink, bytes, d->err);
@@ -136,8 +133,7 @@ WAITS static int begin_sparse(struct decoder *d, bool hashed)
     d->later = get_u64be(d->input);
     if (hashed && d->later > DECODE_SPARSE_HASHED_MAX)
         return error_set(d->err, -EILSEQ, "the file is too large for a sparse upload with a digest");
-    image_sink_expect(d->sink, d->later);
-    return take_room(d, d->later);
+    return 0;
 }
 
 WAITS static int begin_run(struct decoder *d)
@@ -211,32 +207,47 @@ WAITS static int copy(struct decoder *d, uint64_t left, bool hashed)
     return 0;
 }
 
+/* Of 'count' parts. An upload that ends early gives a digest that differs. */
+WAITS static int copy_hashed(struct decoder *d, const EVP_MD *kind, uint64_t size, uint64_t count,
+                             uint8_t ret_digest[EVP_MAX_MD_SIZE])
+{
+    unsigned length = 0;
+    int rc = EVP_DigestInit_ex(d->digests, kind, NULL) ? 0 : -ENOMEM;
+
+    for (uint64_t i = 0; rc == 0 && i < count; i++) {
+        rc = EVP_DigestInit_ex(d->digest, kind, NULL) ? copy(d, size, true) : -ENOMEM;
+        if (rc == 0 && !(EVP_DigestFinal_ex(d->digest, ret_digest, &length) &&
+                         EVP_DigestUpdate(d->digests, ret_digest, length)))
+            rc = -ENOMEM;
+        if (d->sparse ? !has_runs(d) : d->size == 0)
+            break;
+    }
+    if (rc == 0 && count > 1 && !EVP_DigestFinal_ex(d->digests, ret_digest, NULL))
+        return -ENOMEM;
+    return rc;
+}
+
 WAITS static int copy_part(struct decoder *d, struct slice word)
 {
     uint8_t expected[EVP_MAX_MD_SIZE], actual[EVP_MAX_MD_SIZE];
-    uint64_t size = 0;
-    bool has_size = slice_u64(slice_cut(&word, ':'), &size);
+    uint64_t size = 0, count = 1;
+    struct slice sizes = slice_cut(&word, ':');
+    bool has_size = slice_u64(slice_cut(&sizes, '*'), &size) &&
+                    (sizes.size == 0 || (slice_u64(sizes, &count) && count && size));
     const EVP_MD *kind = image_digest_named(slice_cut(&word, ':'));
 
     if (!has_size || !kind || !hex_decode(expected, (size_t)EVP_MD_get_size(kind), word))
         return error_set(d->err, -EILSEQ, "the property " DECODE_PROPERTY " has an invalid digest");
-    int rc = EVP_DigestInit_ex(d->digest, kind, NULL) ? copy(d, size, true) : -ENOMEM;
-    if (rc == 0 &&
-        (!EVP_DigestFinal_ex(d->digest, actual, NULL) || memcmp(actual, expected, word.size / 2) != 0))
+    int rc = copy_hashed(d, kind, size, count, actual);
+    if (rc == 0 && memcmp(actual, expected, word.size / 2) != 0)
         return error_set(d->err, -EILSEQ, "the file does not match the manifest; copy or export it again");
     return rc;
 }
 
-WAITS static int copy_all(struct decoder *d, struct slice parts)
+WAITS static int check_end(struct decoder *d)
 {
-    int rc = d->sparse ? begin_sparse(d, parts.size > 0) : 0;
+    int rc = http_body_read(d->rq, d->input, 1, &d->size);
 
-    if (rc == 0 && parts.size == 0)
-        rc = copy(d, UINT64_MAX, false);
-    while (rc == 0 && parts.size)
-        rc = copy_part(d, slice_cut(&parts, ' '));
-    if (rc == 0)
-        rc = http_body_read(d->rq, d->input, 1, &d->size);
     if (rc == 0 && (d->size || has_runs(d)))
         return error_set(d->err, -EILSEQ, "the file is longer than its size or its digests cover");
     if (rc == 0 && d->gzip && d->status != Z_STREAM_END)
@@ -244,17 +255,74 @@ WAITS static int copy_all(struct decoder *d, struct slice parts)
     return rc;
 }
 
+WAITS static int copy_all(struct decoder *d, struct slice parts)
+{
+    int rc = d->sparse ? begin_sparse(d, parts.size > 0) : 0;
+
+    if (rc == 0 && d->sparse) {
+        image_sink_expect(d->sink, d->later);
+        rc = take_room(d, d->later);
+    }
+    if (rc == 0 && parts.size == 0)
+        rc = copy(d, UINT64_MAX, false);
+    while (rc == 0 && parts.size)
+        rc = copy_part(d, slice_cut(&parts, ' '));
+    return rc ? rc : check_end(d);
+}
+
+/* Takes what it reads off '*left'. A plain body is one endless run of data. */
+WAITS static int read_from_run(struct decoder *d, uint8_t *out, uint64_t *left)
+{
+    bool zeros = d->zeros > 0;
+    uint64_t endless = UINT64_MAX, *run = zeros ? &d->zeros : &d->data;
+
+    if (!d->sparse)
+        run = &endless;
+    uint64_t size = *run < *left ? *run : *left;
+    if (!zeros && size > INPUT_BYTES)
+        size = INPUT_BYTES;
+    *run -= size;
+    *left -= size;
+    if (zeros && out)
+        memset(out, 0, (size_t)size);
+    return zeros ? 0 : read_exactly(d, out ? out : d->input, (size_t)size);
+}
+
+WAITS static int read_extents(void *ctx, uint8_t *out, uint64_t size)
+{
+    struct decoder *d = ctx;
+    int rc = 0;
+
+    for (uint64_t left = size; rc == 0 && left;) {
+        if (!d->sparse || d->zeros || d->data)
+            rc = read_from_run(d, out ? out + (size - left) : NULL, &left);
+        else
+            rc = begin_run(d);
+    }
+    return rc;
+}
+
+WAITS static int write_grain(void *ctx, uint64_t offset, struct slice bytes)
+{
+    struct decoder *d = ctx;
+    int rc = image_sink_seek(d->sink, offset, d->err);
+
+    return rc ? rc : image_sink_write(d->sink, bytes, d->err);
+}
+
 WAITS static int copy_extents(struct decoder *d, struct slice sizes)
 {
-    uint64_t grain_bytes = 0;
-    int rc = vmdk_join(&(struct vmdk_stream){read_exactly, write_plain, d}, sizes, &grain_bytes, d->err);
-    uint64_t room = d->room;
+    uint64_t sectors;
 
+    if (!slice_u64(slice_cut(&sizes, ' '), &sectors) || sectors > d->room / VMDK_SECTOR)
+        return error_set(d->err, -EILSEQ, "the size of the split disk is invalid");
+    image_sink_expect(d->sink, sectors * VMDK_SECTOR);
+    int rc = d->sparse ? begin_sparse(d, false) : 0;
     if (rc == 0)
-        rc = copy(d, UINT64_MAX, false);
-    if (rc == 0 && room - d->room != grain_bytes)
-        return error_set(d->err, -EILSEQ, "the upload is not as long as the disk's extents");
-    return rc;
+        rc = vmdk_split_read(&(struct vmdk_stream){read_extents, write_grain, d}, sectors, sizes, d->err);
+    if (rc == 0)
+        rc = check_end(d);
+    return rc ? rc : image_sink_seek(d->sink, sectors * VMDK_SECTOR, d->err);
 }
 
 int image_decode(struct http_request *rq, const char *decoding, uint64_t size_max, struct image_sink *sink,
@@ -264,8 +332,8 @@ int image_decode(struct http_request *rq, const char *decoding, uint64_t size_ma
     bool sparse = slice_is(http_header(rq, "Content-Type"), DECODE_SPARSE_TYPE);
     bool extents = slice_is(encoding, DECODE_EXTENTS);
 
-    if (sparse && !slice_is(encoding, "identity"))
-        return error_set(err, -EILSEQ, "a sparse upload needs the " DECODE_PROPERTY " identity");
+    if (sparse && slice_is(encoding, "gzip"))
+        return error_set(err, -EILSEQ, "a gzipped file takes no sparse upload");
     if (!slice_is(encoding, "gzip") && !slice_is(encoding, "identity") && !extents)
         return error_set(err, -EILSEQ,
                          "the property " DECODE_PROPERTY
@@ -280,11 +348,13 @@ int image_decode(struct http_request *rq, const char *decoding, uint64_t size_ma
     d->gzip = slice_is(encoding, "gzip");
     d->sparse = sparse;
     d->digest = EVP_MD_CTX_new();
-    int rc = d->digest && inflateInit2(&d->stream, GZIP_ONLY) == Z_OK ? 0 : -ENOMEM;
+    d->digests = EVP_MD_CTX_new();
+    int rc = d->digest && d->digests && inflateInit2(&d->stream, GZIP_ONLY) == Z_OK ? 0 : -ENOMEM;
     if (rc == 0)
         rc = extents ? copy_extents(d, parts) : copy_all(d, parts);
     inflateEnd(&d->stream);
     EVP_MD_CTX_free(d->digest);
+    EVP_MD_CTX_free(d->digests);
     free(d);
     return rc;
 }

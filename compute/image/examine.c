@@ -3,8 +3,10 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/progress.h"
 #include "compute/image/import_tag.h"
 #include "compute/image/private.h"
+#include "compute/image/survey.h"
 
 enum { WINDOW_BYTES = INSPECT_BYTES };
 
@@ -66,6 +68,76 @@ int glance_locate(struct glance *g, const struct disk_id *disk, uint64_t size, c
         return error_set(err, -EINVAL, "the disk in the image has %llu bytes",
                          (unsigned long long)ret->inside.size);
     return rc;
+}
+
+static_assert(SURVEY_UNITS_MAX * SURVEY_UNIT_BYTES >= DISK_SIZE_MAX, "a survey covers any disk");
+
+/* Tables are read in pieces that lie far apart. The first failure ends the reading. */
+struct open_image {
+    struct disk *disk;
+    int rc;
+    uint64_t hole, hole_end; /* The last one that was found. */
+};
+
+WAITS static int read_table(void *ctx, uint64_t offset, uint8_t *out, size_t size, struct error *err)
+{
+    struct open_image *image = ctx;
+    uint32_t skip = (uint32_t)(offset % DISK_SECTOR), count = 0;
+    uint32_t length = (uint32_t)(skip + size + DISK_SECTOR - 1) / DISK_SECTOR * DISK_SECTOR;
+    struct buf_part *parts = NULL;
+    struct arena arena;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    if (image->rc == 0)
+        image->rc =
+            task_yield() ?: disk_read(image->disk, offset - skip, length, &arena, &parts, &count, err);
+    for (uint32_t i = 0; image->rc == 0 && i < count; i++) {
+        size_t skipped = skip < parts[i].size ? skip : parts[i].size;
+        size_t taken = parts[i].size - skipped < size ? parts[i].size - skipped : size;
+
+        out = mempcpy(out, parts[i].buf->data + parts[i].offset + skipped, taken);
+        skip -= (uint32_t)skipped;
+        size -= taken;
+        buf_unref(parts[i].buf);
+    }
+    arena_done(&arena);
+    progress_add_bytes(length);
+    return image->rc;
+}
+
+WAITS static bool is_hole(void *ctx, uint64_t offset, uint64_t size)
+{
+    enum { LOOK_BYTES = 1 << 30 };
+    struct open_image *image = ctx;
+
+    if (offset >= image->hole && offset + size <= image->hole_end)
+        return true;
+    uint64_t from = offset / DISK_SECTOR * DISK_SECTOR, left = disk_size(image->disk) - from;
+    struct disk_extent first = {0};
+    uint32_t count = 0;
+
+    if (image->rc == 0)
+        image->rc = task_yield()
+                        ?: disk_extents(image->disk, NULL, from, left < LOOK_BYTES ? left : LOOK_BYTES,
+                                        &first, 1, &count, &(struct error){0});
+    if (image->rc || count == 0 || !(first.flags & DISK_ZERO))
+        return false;
+    image->hole = from;
+    image->hole_end = from + first.size;
+    return offset + size <= image->hole_end;
+}
+
+void glance_survey(struct glance *g, const struct disk_id *disk, const struct image_disk *located,
+                   struct survey *survey)
+{
+    struct open_image image = {0};
+    const struct survey_source source = {{read_table, &image, located->offset, located->length}, is_hole};
+
+    if (disk_open(g->options.disks, disk, disk, DISK_READ_ONLY,
+                  env_now(g->options.env) + GLANCE_CALL_MS * NS_PER_MS, &image.disk, &(struct error){0}))
+        return;
+    survey_make(&source, &located->inside, survey);
+    disk_close(image.disk);
 }
 
 bool glance_unusable(int rc)

@@ -34,7 +34,7 @@ const char *image_foreign_format(struct slice head);
 bool image_is_tar(struct slice head);
 bool image_is_compressed(struct slice head);
 
-enum { OVA_MEMBERS_MAX = 64 };
+enum { OVA_MEMBERS_MAX = 2048 };
 /* Calls each() for the files of an OVA, of which only the headers are read. */
 WAITS int ova_list(const struct image_file *file,
                    void (*each)(void *ctx, const char *name, const struct image_file *member), void *ctx,
@@ -48,6 +48,9 @@ bool ova_names_member(const char *href, const char *name);
 WAITS int image_file_read(const struct image_file *file, uint64_t offset, uint8_t *out, size_t size,
                           struct error *err);
 WAITS int vhdx_inspect(const struct image_file *file, struct image_inside *ret, struct error *err);
+/* Where the block allocation table is, and the size of a block. */
+WAITS int vhdx_find_table(const struct image_file *file, uint64_t *ret_offset, uint64_t *ret_block_bytes,
+                          struct error *err);
 /* Narrows '*ret_disk_file' to the archive's one disk. */
 WAITS int ova_find_disk(const struct image_file *file, struct image_file *ret_disk_file, bool *ret_uefi,
                         struct error *err);

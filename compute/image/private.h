@@ -93,6 +93,9 @@ WAITS int glance_locate(struct glance *glance, const struct disk_id *disk, uint6
 /* The same, and qemu-img checks the file's structure. */
 WAITS int glance_examine(struct glance *glance, const struct disk_id *disk, uint64_t size, const Rs__GlanceImage *formats,
                          struct image_disk *ret, struct error *err);
+/* Which parts of the located disk are empty. After a failure, fewer are known to be. */
+struct survey;
+WAITS void glance_survey(struct glance *glance, const struct disk_id *disk, const struct image_disk *located, struct survey *survey);
 bool glance_unusable(int rc);   /* The error is the bytes' fault. */
 int  glance_note_disk(struct arena *arena, Rs__GlanceImage *image, const struct image_disk *disk);   /* Its size and firmware. */
 

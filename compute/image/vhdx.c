@@ -10,6 +10,7 @@ enum {
     HAS_PARENT = 2
 };
 
+#define TABLE_REGION "\x66\x77\xc2\x2d\x23\xf6\x00\x42\x9d\x64\x11\x5e\x9b\xfd\x4a\x08"
 #define METADATA_REGION "\x06\xa2\x7c\x8b\x90\x47\x9a\x4b\xb8\xfe\x57\x5f\x05\x0f\x88\x6e"
 #define FILE_PARAMETERS "\x37\x67\xa1\xca\x36\xfa\x43\x4d\xb3\xb6\x33\xf0\xaa\x44\xe7\x6b"
 #define VIRTUAL_DISK_SIZE "\x24\x42\xa5\x2f\x1b\xcd\x76\x48\xb2\x11\x5d\xbe\xd8\x3b\xf4\xb8"
@@ -31,7 +32,8 @@ WAITS static int find_entry(const struct image_file *file, uint64_t first, uint3
     return damaged(err);
 }
 
-WAITS static int find_metadata(const struct image_file *file, uint64_t *ret_offset, struct error *err)
+WAITS static int find_region(const struct image_file *file, const char *guid, uint64_t *ret_offset,
+                             struct error *err)
 {
     uint8_t table[16] = {0}, entry[ENTRY_BYTES] = {0};
     int rc = image_file_read(file, REGIONS_AT, table, sizeof table, err);
@@ -40,7 +42,7 @@ WAITS static int find_metadata(const struct image_file *file, uint64_t *ret_offs
         return rc;
     if (memcmp(table, "regi", 4) != 0)
         return damaged(err);
-    rc = find_entry(file, REGIONS_AT + sizeof table, get_u32le(table + 8), METADATA_REGION, entry, err);
+    rc = find_entry(file, REGIONS_AT + sizeof table, get_u32le(table + 8), guid, entry, err);
     *ret_offset = get_u64le(entry + GUID_BYTES);
     return rc;
 }
@@ -69,7 +71,7 @@ int vhdx_inspect(const struct image_file *file, struct image_inside *ret, struct
     if (rc == 0 && memcmp(mark, "vhdxfile", sizeof mark) != 0)
         return damaged(err);
     if (rc == 0)
-        rc = find_metadata(file, &metadata, err);
+        rc = find_region(file, METADATA_REGION, &metadata, err);
     if (rc == 0)
         rc = read_item(file, metadata, FILE_PARAMETERS, parameters, sizeof parameters, err);
     if (rc == 0)
@@ -85,4 +87,17 @@ int vhdx_inspect(const struct image_file *file, struct image_inside *ret, struct
                          get_u32le(sector));
     *ret = (struct image_inside){.size = get_u64le(size), .driver = "vhdx"};
     return 0;
+}
+
+int vhdx_find_table(const struct image_file *file, uint64_t *ret_offset, uint64_t *ret_block_bytes,
+                    struct error *err)
+{
+    uint8_t parameters[8] = {0};
+    uint64_t metadata = 0;
+    int rc = find_region(file, METADATA_REGION, &metadata, err);
+
+    if (rc == 0)
+        rc = read_item(file, metadata, FILE_PARAMETERS, parameters, sizeof parameters, err);
+    *ret_block_bytes = get_u32le(parameters);
+    return rc ? rc : find_region(file, TABLE_REGION, ret_offset, err);
 }

@@ -19,6 +19,7 @@
 #include "compute/image/import_tag.h"
 #include "compute/image/private.h"
 #include "compute/image/slices.h"
+#include "compute/image/survey.h"
 #include "proxy/block/disk/reclaim.h"
 #include "proxy/block/nbd/nbd.h"
 
@@ -257,6 +258,7 @@ struct view {
     Rs__GlanceCopy *copy;
     struct error    err;
     int64_t         size;
+    struct survey   survey;
 };
 
 static int plan(void *ctx, struct txn *txn, Rs__GlanceImage *image)
@@ -326,8 +328,24 @@ WAITS static int grow_target(struct glance *g, const struct disk_id *target, uin
     return rc == -EINVAL && to <= DISK_SIZE_MAX ? -EBUSY : rc;   /* Another proxy has grown it further. */
 }
 
-WAITS static int convert_slices(struct glance *g, const struct conversion *c, const struct image_disk *disk, const struct image_slices *slices,
-                                uint64_t from, struct error *err)
+/* 'last': the slice ends with the disk. */
+WAITS static int convert_slice(struct glance *g, const struct conversion *c, const struct image_disk *disk, const struct survey *survey,
+                               uint64_t from, uint64_t to, bool last, struct error *err)
+{
+    int rc = 0;
+
+    for (uint64_t end; rc == 0 && (end = survey_next(survey, &from, to)) > from; from = end) {
+        struct arena arena;
+
+        arena_init(&arena, ARENA_LIMIT_DEFAULT);
+        rc = convert(g, c, disk, from, last && end == to ? 0 : end - from, &arena, err);
+        arena_done(&arena);
+    }
+    return rc;
+}
+
+WAITS static int convert_slices(struct glance *g, const struct conversion *c, const struct image_disk *disk, const struct survey *survey,
+                                const struct image_slices *slices, uint64_t from, struct error *err)
 {
     struct disk_info info;
     int              rc = disk_info(g->options.disks, &c->target, call_deadline(g), &info, err);
@@ -336,13 +354,10 @@ WAITS static int convert_slices(struct glance *g, const struct conversion *c, co
         return rc;
     bool grows = from > 0 || info.size < slices->disk_bytes;
     for (;;) {
-        uint64_t     to = image_slice_end(slices, from);
-        bool         last = to == slices->disk_bytes;
-        struct arena arena;
+        uint64_t to = image_slice_end(slices, from);
+        bool     last = to == slices->disk_bytes;
 
-        arena_init(&arena, ARENA_LIMIT_DEFAULT);
-        rc = convert(g, c, disk, from, last ? 0 : to - from, &arena, err);
-        arena_done(&arena);
+        rc = convert_slice(g, c, disk, survey, from, to, last, err);
         if (rc == 0 && !last && grows)
             rc = grow_target(g, &c->target, to, image_slice_end(slices, to), err);
         if (rc || last)
@@ -376,8 +391,10 @@ WAITS static int unpack(struct view *v, const Rs__GlanceImage *image, struct are
     begin(v->glance, &c);
     bool sound;
     rc = from ? 0 : check(v->glance, &c, &disk, TASK_FOREVER, arena, &sound, err);
-    if (rc == 0)
-        rc = convert_slices(v->glance, &c, &disk, &slices, from, err);
+    if (rc == 0) {
+        glance_survey(v->glance, &c.source, &disk, &v->survey);
+        rc = convert_slices(v->glance, &c, &disk, &v->survey, &slices, from, err);
+    }
     end(v->glance, &c);
     if (rc == 0)
         rc = disk_snapshot(o->disks, &c.target, &c.target, 1, env_now(o->env) + GLANCE_CALL_MS * NS_PER_MS, err);

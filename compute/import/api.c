@@ -4,22 +4,36 @@
 #include "compute/import/private.h"
 #include "proxy/rest/body_limit.h"
 
-enum { PIECES_MAX = 512 };
+enum { PIECES_MAX = 4 * OVA_MEMBERS_MAX };
 
 struct client_file {
     struct machine_import *import;
     size_t index;
     const json_t *pieces;
+    size_t next; /* Pieces are mostly read in their order. */
 };
 
-/* Reading is deterministic, so the next request asks for exactly the same ranges, and one more. */
+static void ask_for_piece(const struct client_file *file, uint64_t offset, size_t size)
+{
+    struct machine_import *m = file->import;
+    json_t *range = json_pack("{s:I, s:I, s:I}", "file", (json_int_t)file->index, "offset",
+                              (json_int_t)offset, "size", (json_int_t)size);
+
+    if (!m->answer)
+        m->answer =
+            import_keep(m, json_pack("{s:s, s:O, s:[]}", "status", "reading", "read", range, "reads"));
+    if (json_array_append_new(json_object_get(m->answer, "reads"), range))
+        rest_no_memory(m->call);
+}
+
+/* Reading is deterministic, so the next request asks for exactly the same ranges, and more. */
 static int read_piece(void *ctx, uint64_t offset, uint8_t *out, size_t size, struct error *err)
 {
-    const struct client_file *file = ctx;
-    size_t decoded;
+    struct client_file *file = ctx;
+    size_t count = json_array_size(file->pieces), decoded;
 
-    for (size_t i = 0; i < json_array_size(file->pieces); i++) {
-        const json_t *piece = json_array_get(file->pieces, i);
+    for (size_t i = 0; i < count; i++) {
+        const json_t *piece = json_array_get(file->pieces, file->next++ % count);
 
         if ((uint64_t)json_number_of(piece, "offset") != offset ||
             (uint64_t)json_number_of(piece, "size") != size)
@@ -28,10 +42,7 @@ static int read_piece(void *ctx, uint64_t offset, uint8_t *out, size_t size, str
             return error_set(err, -EINVAL, "The data of a piece is not base64 of its size.");
         return 0;
     }
-    file->import->answer =
-        import_keep(file->import, json_pack("{s:s, s:{s:I, s:I, s:I}}", "status", "reading", "read", "file",
-                                            (json_int_t)file->index, "offset", (json_int_t)offset, "size",
-                                            (json_int_t)size));
+    ask_for_piece(file, offset, size);
     return error_set(err, -EAGAIN, "A piece is missing.");
 }
 
@@ -39,12 +50,13 @@ WAITS static int read_files(struct machine_import *m)
 {
     const json_t *files = json_object_get(m->call->body, "files");
     size_t count = json_array_size(files);
-    struct client_file *readers = arena_array(m->call->arena, struct client_file, BUNDLE_FILES_MAX);
 
-    if (!readers)
-        return rest_no_memory(m->call);
     if (count == 0 || count > BUNDLE_FILES_MAX)
         return vm_fail(m->vm, "An import takes 1 to %d files.", BUNDLE_FILES_MAX);
+    struct client_file *readers = arena_array(m->call->arena, struct client_file, count);
+    m->bundle.files = arena_array(m->call->arena, struct bundle_file, count + OVA_MEMBERS_MAX);
+    if (!readers || !m->bundle.files)
+        return rest_no_memory(m->call);
     for (size_t i = 0; i < count; i++) {
         const json_t *file = json_array_get(files, i), *pieces = json_object_get(file, "pieces");
         const char *name = json_text_of(file, "name");
@@ -54,7 +66,7 @@ WAITS static int read_files(struct machine_import *m)
             json_array_size(pieces) > PIECES_MAX || !json_is_integer(json_object_get(file, "modified")))
             return vm_fail(m->vm, "Each file has a 'name', a 'size', 'modified' and up to %d 'pieces'.",
                            PIECES_MAX);
-        readers[i] = (struct client_file){m, i, pieces};
+        readers[i] = (struct client_file){m, i, pieces, 0};
         m->bundle.files[i] =
             (struct bundle_file){vm_text(m->vm, "%s", name), {read_piece, &readers[i], 0, size}, i, false};
     }

@@ -7,13 +7,16 @@
 #include <xxhash.h>
 
 #include "base/hex.h"
+#include "base/words.h"
 #include "compute/image/decode.h"
 #include "proxy/rest/rest.h"
 
 enum {
     SECTOR = 512,
     HEAD_BYTES = 11 * 1024 /* With a VMDK's descriptor. */,
-    MANIFEST_MAX = 64 * 1024,
+    MANIFEST_MAX = 1024 * 1024,
+    SINGLE_DIGESTS_MAX = 256, /* More parts share their digests, to fit the property of an image. */
+    KEY_MAX = REST_PATH_MAX + 2,
     NAMED_FILES_MAX = 20
 };
 
@@ -58,13 +61,87 @@ struct slice bundle_read_start(struct bundle *b, const struct bundle_file *file,
     return slice_of(bytes, size);
 }
 
+void bundle_set_decoding(struct bundle *b, struct bundle_disk *d, struct text *decoding)
+{
+    d->decoding = arena_str(b->vm.arena, text_slice(decoding));
+    if (!d->decoding)
+        vm_fail(&b->vm, "There is no memory for the description.");
+    if (decoding->failed)
+        d->problem = "it has too many pieces of different sizes; make one file of it with qemu-img convert";
+    text_done(decoding);
+}
+
+/* --- Finding a file among thousands. --- */
+
+static const char *make_key(enum bundle_key by, const char *text, char key[KEY_MAX])
+{
+    if (by == BY_NAME)
+        text = last_part(text);
+    else if (text[0] == '.' && text[1] == '/')
+        text += 2;
+    snprintf(key, KEY_MAX, "%d%s", (int)by, text);
+    return by == BY_PATH_IN_ANY_CASE ? text_lower(key) : key;
+}
+
+/* A key leads to the place of its file, or to null for several. */
+static void index_files(struct bundle *b)
+{
+    char key[KEY_MAX];
+
+    for (size_t i = 0; i < b->file_count; i++) {
+        for (enum bundle_key by = BY_PATH; by <= BY_NAME; by++) {
+            bool known = json_object_get(b->names, make_key(by, b->files[i].name, key));
+
+            if (json_object_set_new_nocheck(b->names, key, known ? json_null() : json_integer((json_int_t)i)))
+                vm_fail(&b->vm, "There is no memory for the files.");
+        }
+    }
+}
+
+size_t bundle_find(struct bundle *b, enum bundle_key by, const char *text, struct bundle_file **ret_file)
+{
+    char key[KEY_MAX];
+    const json_t *place = json_object_get(b->names, make_key(by, text, key));
+
+    if (!json_is_integer(place))
+        return place ? 2 : 0;
+    *ret_file = &b->files[json_integer_value(place)];
+    return 1;
+}
+
 /* --- The manifest. --- */
 
-/* From a line "SHA256(NAME)= HEX". NULL: the manifest has none for the file. */
-static const EVP_MD *find_digest(struct bundle *b, const char *name, const char **ret_hex)
+#define BAD_LINE                                                                                             \
+    "/" /* The key that marks a manifest which was read only up to a bad line. No name has a slash. */
+
+/* The first line for a name counts. */
+static void index_line(struct bundle *b, struct slice name, const char *kind, const char *hex)
+{
+    if (!json_object_getn(b->digests, (const char *)name.data, name.size) &&
+        json_object_setn_new_nocheck(
+            b->digests, (const char *)name.data, name.size,
+            json_pack("[o, o]", json_string_nocheck(kind), json_string_nocheck(hex))))
+        vm_fail(&b->vm, "There is no memory for the manifest.");
+}
+
+/* In place. */
+static struct slice unescape(char *href)
+{
+    size_t size = 0;
+
+    for (const char *c = href; *c; size++) {
+        uint8_t byte = (uint8_t)*c;
+
+        c += *c == '%' && c[1] && hex_decode(&byte, 1, slice_of(c + 1, 2)) ? 3 : 1;
+        href[size] = (char)byte;
+    }
+    return slice_of(href, size);
+}
+
+/* Of lines "SHA256(NAME)= HEX". Some writers escape a name as a URL. */
+static void index_manifest(struct bundle *b)
 {
     struct slice rest = b->manifest;
-    uint8_t digest[EVP_MAX_MD_SIZE];
     char line[1024];
 
     if (slice_starts(rest, SLICE("\xef\xbb\xbf")))
@@ -77,19 +154,32 @@ static const EVP_MD *find_digest(struct bundle *b, const char *name, const char 
         snprintf(line, sizeof line, "%.*s", SLICE_ARG(text));
         char *open = strchr(line, '('), *close = open ? strrchr(open, ')') : NULL;
         if (!close) {
-            vm_fail(&b->vm, "The manifest has a line that is not 'SHA256(FILE)= DIGEST'.");
-            return NULL;
+            index_line(b, SLICE(BAD_LINE), "", "");
+            return;
         }
         *open = *close = '\0';
-        if (!ova_names_member(last_part(open + 1), last_part(name)))
-            continue;
-        const EVP_MD *kind = image_digest_named(slice_trim(slice_str(line)));
-        *ret_hex = vm_text(&b->vm, "%s", close + 1 + strspn(close + 1, " \t="));
-        if (kind && hex_decode(digest, (size_t)EVP_MD_get_size(kind), slice_str(*ret_hex)))
-            return kind;
-        vm_fail(&b->vm, "The manifest's line for %.100s has no SHA1, SHA256 or SHA512 digest.", name);
-        return NULL;
+        char *name = open + 1 + (last_part(open + 1) - (open + 1));
+        const char *hex = close + 1 + strspn(close + 1, " \t=");
+        index_line(b, slice_str(name), line, hex);
+        index_line(b, unescape(name), line, hex);
     }
+}
+
+/* NULL: the manifest has none for the file. */
+static const EVP_MD *find_digest(struct bundle *b, const char *name, const char **ret_hex)
+{
+    const json_t *line = json_object_get(b->digests, last_part(name));
+    uint8_t digest[EVP_MAX_MD_SIZE];
+
+    if (!line && json_object_get(b->digests, BAD_LINE))
+        vm_fail(&b->vm, "The manifest has a line that is not 'SHA256(FILE)= DIGEST'.");
+    if (!line)
+        return NULL;
+    const EVP_MD *kind = image_digest_named(slice_trim(json_slice(json_array_get(line, 0))));
+    *ret_hex = json_string_value(json_array_get(line, 1));
+    if (kind && hex_decode(digest, (size_t)EVP_MD_get_size(kind), slice_str(*ret_hex)))
+        return kind;
+    vm_fail(&b->vm, "The manifest's line for %.100s has no SHA1, SHA256 or SHA512 digest.", name);
     return NULL;
 }
 
@@ -119,9 +209,10 @@ WAITS static void read_manifest(struct bundle *b, size_t first, const struct bun
     if (!file)
         return;
     if (file->bytes.size > MANIFEST_MAX)
-        vm_fail(&b->vm, "The manifest is larger than %d KiB.", MANIFEST_MAX / 1024);
+        vm_fail(&b->vm, "The manifest is larger than %d MiB.", MANIFEST_MAX >> 20);
     file->taken = true;
     b->manifest = bundle_read_start(b, file, MANIFEST_MAX);
+    index_manifest(b);
     const EVP_MD *kind = find_digest(b, description->name, &expected);
     if (!kind)
         vm_note(&b->vm, "A checksum of %s: no manifest lists the file.", description->name);
@@ -205,17 +296,39 @@ static enum likeness likeness_of(const char *path, const char *name)
     return strcasecmp(last_part(path), last_part(name)) == 0 ? OTHER_CASE : UNLIKE;
 }
 
+/* An OVF may attach a file twice, and each disk gets a copy. In other formats, both would be one shared disk. */
+static bool names_one_file(const struct vm *vm, const char *a, const char *b)
+{
+    return same_text(vm->format, "ovf") && same_text(a, b);
+}
+
 /* Such as the old copy of a disk that was moved, or the base of an overlay. */
 static bool may_be_rival(const struct vm *vm, const char *path, const char *name)
 {
     for (size_t i = 0; i < vm->rival_count; i++) {
         enum likeness rival = likeness_of(vm->rivals[i], name);
 
+        if (names_one_file(vm, vm->rivals[i], path))
+            continue;
         /* Only an absolute path says more than the name. */
         if (rival >= likeness_of(path, name) || (rival == SAME_NAME && path[0] != '/'))
             return true;
     }
     return false;
+}
+
+static bool take_part(struct bundle *b, struct bundle_disk *d, const char *path, struct bundle_file *file,
+                      bool several)
+{
+    if (several || file->taken) {
+        d->problem =
+            vm_text(&b->vm, "the name %s fits several files or disks; choose the file of each", path);
+        return false;
+    }
+    file->taken = true;
+    d->parts[d->part_count++] = file;
+    d->upload_size += file->bytes.size;
+    return true;
 }
 
 /* False: no file is like the path. A choice between two is the user's. */
@@ -235,17 +348,27 @@ static bool add_part(struct bundle *b, struct bundle_disk *d, const char *path)
         found = f;
         best = likeness;
     }
-    if (!found)
-        return false;
-    if (several || found->taken) {
-        d->problem =
-            vm_text(&b->vm, "the name %s fits several files or disks; choose the file of each", path);
-        return false;
+    return found && take_part(b, d, path, found, several);
+}
+
+/* The later chunks are named like the first one's file. */
+static void add_chunks(struct bundle *b, struct bundle_disk *d, const char *path)
+{
+    static const char first[] = ".000000000";
+
+    if (!add_part(b, d, vm_text(&b->vm, "%s%s", path, first)))
+        return;
+    const char *name = d->parts[0]->name, *number = name + strlen(name);
+    while (number > name && strncmp(number, first, strlen(first)) != 0)
+        number--;
+    for (bool more = strstr(name, first); more;) {
+        const char *next = vm_text(&b->vm, "%.*s.%09zu%s", (int)(number - name), name, d->part_count,
+                                   number + strlen(first));
+        struct bundle_file *file = NULL;
+        size_t count = bundle_find(b, BY_PATH, next, &file) ?: bundle_find(b, BY_NAME, next, &file);
+
+        more = count && take_part(b, d, next, file, count > 1);
     }
-    found->taken = true;
-    d->parts[d->part_count++] = found;
-    d->upload_size += found->bytes.size;
-    return true;
 }
 
 static void find_parts(struct bundle *b, struct bundle_disk *d, const char *chosen)
@@ -253,8 +376,7 @@ static void find_parts(struct bundle *b, struct bundle_disk *d, const char *chos
     const char *path = chosen[0] ? chosen : d->disk->path;
 
     if (d->disk->chunked && !chosen[0])
-        while (add_part(b, d, vm_text(&b->vm, "%s.%09zu", path, d->part_count)))
-            continue;
+        add_chunks(b, d, path);
     if (d->part_count && d->upload_size < d->disk->file_size)
         d->problem = vm_text(&b->vm, "a chunk of %s is missing or truncated", path);
     if (!d->part_count && !add_part(b, d, path) && !d->problem)
@@ -333,13 +455,43 @@ static bool add_digest(struct bundle *b, struct text *decoding, const char *name
     return kind != NULL;
 }
 
+/* Adds one word for the part 'first' and the like ones after it. Returns their number; 0: it is not listed. */
+static size_t add_digests(struct bundle *b, const struct bundle_disk *d, size_t first, struct text *decoding)
+{
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    char all[2 * EVP_MAX_MD_SIZE + 1];
+    const char *hex = "";
+    const struct bundle_file *part = d->parts[first];
+    const EVP_MD *kind = find_digest(b, part->name, &hex);
+    struct text digests = {.limit = (size_t)BUNDLE_FILES_MAX * EVP_MAX_MD_SIZE};
+    size_t count = 0;
+    unsigned size = 0;
+
+    while (kind && d->part_count > SINGLE_DIGESTS_MAX && first + count < d->part_count && part->bytes.size &&
+           d->parts[first + count]->bytes.size == part->bytes.size &&
+           find_digest(b, d->parts[first + count]->name, &hex) == kind) {
+        hex_decode(digest, strlen(hex) / 2, slice_str(hex));
+        text_add(&digests, slice_of(digest, strlen(hex) / 2));
+        count++;
+    }
+    if (count > 1 && (digests.failed || !EVP_Digest(digests.data, digests.size, digest, &size, kind, NULL)))
+        vm_fail(&b->vm, "There is no memory for the manifest.");
+    text_done(&digests);
+    if (count <= 1)
+        return add_digest(b, decoding, part->name, part->bytes.size);
+    all[0] = '\0';
+    hex_encode(all, digest, size);
+    text_add(decoding, slice_str(vm_text(&b->vm, " %" PRIu64 "*%zu:%s:%s", part->bytes.size, count,
+                                         EVP_MD_get0_name(kind), all)));
+    return count;
+}
+
 WAITS static void read_disk(struct bundle *b, struct bundle_disk *d, const char *chosen)
 {
-    struct text decoding = {.limit = MANIFEST_MAX};
+    struct text decoding = {.limit = DECODE_PROPERTY_MAX};
     size_t listed = 0;
 
-    d->parts =
-        arena_array(b->vm.arena, struct bundle_file *, 2 * b->file_count); /* A sparse extent has two. */
+    d->parts = arena_array(b->vm.arena, struct bundle_file *, b->file_count);
     if (!d->parts) {
         vm_fail(&b->vm, "There is no memory for the description.");
         return;
@@ -354,9 +506,8 @@ WAITS static void read_disk(struct bundle *b, struct bundle_disk *d, const char 
     if (!has_extents)
         d->decoding = inspect_disk(b, d, head) ? "gzip" : "identity";
     text_add(&decoding, slice_str(d->decoding));
-    while (!d->rearranged && listed < d->part_count &&
-           add_digest(b, &decoding, d->parts[listed]->name, d->parts[listed]->bytes.size))
-        listed++;
+    for (size_t count = 1; count && !d->rearranged && listed < d->part_count; listed += count)
+        count = add_digests(b, d, listed, &decoding);
     if (!listed && !has_extents && d->part_count > 1 &&
         add_digest(b, &decoding, d->disk->path, d->upload_size))
         listed = d->part_count;
@@ -369,10 +520,29 @@ WAITS static void read_disk(struct bundle *b, struct bundle_disk *d, const char 
         vm_note(&b->vm, "A checksum of the descriptor %s%s.", d->name, listed ? "" : " and its extents");
     else if (!listed && same_text(b->vm.format, "ovf"))
         vm_note(&b->vm, "A checksum of %s: no manifest lists the file.", d->parts[0]->name);
-    d->decoding = arena_str(b->vm.arena, text_slice(&decoding));
-    if (!d->decoding || decoding.failed)
-        vm_fail(&b->vm, "There is no memory for the manifest.");
-    text_done(&decoding);
+    bundle_set_decoding(b, d, &decoding);
+}
+
+/* False: no earlier disk has the file. */
+static bool read_twin(struct bundle *b, struct bundle_disk *d, const json_t *chosen)
+{
+    struct vm_disk *disk = d->disk;
+    const char *file = json_text_of(chosen, disk->slot);
+
+    for (const struct bundle_disk *first = b->disks; first < d; first++) {
+        const char *other = json_text_of(chosen, first->disk->slot);
+
+        if (!first->part_count ||
+            !names_one_file(&b->vm, file[0] ? file : disk->path, other[0] ? other : first->disk->path))
+            continue;
+        *d = *first;
+        d->disk = disk;
+        d->twin = first;
+        vm_note(&b->vm, "That disks %s and %s have one file: each gets a volume of its own.",
+                first->disk->slot, disk->slot);
+        return true;
+    }
+    return false;
 }
 
 /* After the disks: on another storage, one of them may have the name of the variables' file. */
@@ -413,7 +583,11 @@ int bundle_read(struct bundle *b, const json_t *chosen)
 {
     struct vm *vm = &b->vm;
 
+    b->names = json_object();
+    b->digests = json_object();
     read_description(b);
+    if (!vm->failure.code)
+        index_files(b);
     for (size_t i = 0; i < vm->disk_count; i++)
         if (same_text(json_text_of(chosen, vm->disks[i].slot), "none"))
             vm_add_rival(vm, vm->disks[i].path);
@@ -426,7 +600,7 @@ int bundle_read(struct bundle *b, const json_t *chosen)
             d->problem = "the boot disk cannot be left out";
         else if (d->left_out)
             vm_note(vm, "Disk %s: it is left out.", d->disk->slot);
-        else if (file[0] || d->disk->path[0])
+        else if ((file[0] || d->disk->path[0]) && !read_twin(b, d, chosen))
             read_disk(b, d, file);
     }
     b->described_secure_boot = vm->secure_boot;
@@ -434,5 +608,7 @@ int bundle_read(struct bundle *b, const json_t *chosen)
     if (b->takes_variables && !vm->failure.code)
         find_variables(b, json_text_of(chosen, vm->variables_slot));
     note_other_files(b);
+    json_decref(b->names);
+    json_decref(b->digests);
     return vm->failure.code;
 }

@@ -69,13 +69,34 @@ static const char *resource_of(const struct element *item)
     return basename(element_text(item, "HostResource"));
 }
 
-static void add_declared(struct ovf *o, struct vm_disk disk)
+static bool has_slot(const struct vm *vm, const char *slot)
 {
-    const struct element *declared = element_with(o->disks, "diskId", disk.slot);
-    const char *reference = declared ? element_attribute(declared, "fileRef") : disk.slot;
+    for (size_t i = 0; i < vm->disk_count; i++)
+        if (same_text(vm->disks[i].slot, slot))
+            return true;
+    return false;
+}
+
+/* Each item that attaches a disk makes a disk of its own. The second has the slot "ID-2". */
+static const char *free_slot(struct ovf *o, const char *id)
+{
+    const char *slot = id;
+
+    for (unsigned n = 2; n <= DECLARED_DISKS_MAX &&
+                         (has_slot(o->vm, slot) || (slot != id && element_with(o->disks, "diskId", slot)));
+         n++)
+        slot = vm_text(o->vm, "%s-%u", id, n);
+    return slot;
+}
+
+static void add_declared(struct ovf *o, const char *id, struct vm_disk disk)
+{
+    const struct element *declared = element_with(o->disks, "diskId", id);
+    const char *reference = declared ? element_attribute(declared, "fileRef") : id;
     const struct element *file = element_with(o->files, "id", reference);
     const char *format = element_attribute(declared, "format");
 
+    disk.slot = free_slot(o, id);
     disk.path = element_attribute(file, "href");
     if (reference[0] && !disk.path[0])
         vm_fail(o->vm, "The descriptor does not say which file holds disk '%.60s'.", disk.slot);
@@ -118,7 +139,7 @@ static void read_disk(struct ovf *o, const struct element *item)
 
     while (controller && !same_text(element_text(controller, "InstanceID"), parent))
         controller = controller->next;
-    struct vm_disk disk = {.slot = resource_of(item), .path = "", .bus = bus_of(o, controller)};
+    struct vm_disk disk = {.path = "", .bus = bus_of(o, controller)};
     uint64_t rank = texts_find(o->buses, o->bus_count, disk.bus), place = 1;
 
     if (rank == o->bus_count)
@@ -128,11 +149,11 @@ static void read_disk(struct ovf *o, const struct element *item)
     for (const struct element *e = o->system->child; e && id[0]; e = e->next, place++)
         if (same_text(e->name, "BootOrderSection") && element_has(e, "instanceId", id))
             disk.boot = place;
-    if (disk.slot[0]) {
-        add_declared(o, disk);
+    if (resource_of(item)[0]) {
+        add_declared(o, resource_of(item), disk);
         return;
     }
-    disk.slot = vm_text(o->vm, "item%s", id);
+    disk.slot = free_slot(o, vm_text(o->vm, "item%s", id));
     disk.size = vm_number(o->vm, "VirtualQuantity", element_text(item, "VirtualQuantity"),
                           unit_of(o->vm, element_text(item, "AllocationUnits"), 1));
     vm_add_disk(o->vm, disk);
@@ -149,10 +170,12 @@ static void add_unattached(struct ovf *o)
 
         if (++count > DECLARED_DISKS_MAX)
             vm_fail(o->vm, "The machine has more than %d disks.", VM_DISKS_MAX);
+        if (id[0] && file[0] && !element_has(element_with(o->disks, "diskId", id), "fileRef", file))
+            vm_fail(o->vm, "The description has disk '%.60s' twice.", id);
         while (item && !same_text(resource_of(item), id) && !same_text(resource_of(item), file))
             item = item->next;
         if (!item && file[0])
-            add_declared(o, (struct vm_disk){.slot = id, .bus = "sata", .position = UINT64_MAX});
+            add_declared(o, id, (struct vm_disk){.bus = "sata", .position = UINT64_MAX});
     }
 }
 

@@ -3,7 +3,9 @@
 #include <xxhash.h>
 
 #include "base/utf8.h"
+#include "compute/image/decode.h"
 #include "compute/import/private.h"
+#include "proxy/block/disk/disk.h"
 
 static_assert((int)VM_DISKS_MAX == (int)SERVER_DISKS_MAX && (int)VM_NICS_MAX == (int)SERVER_NICS_MAX,
               "a machine that was read fits a server");
@@ -53,9 +55,10 @@ static bool has_upload(const struct machine_import *m, size_t disk)
 /* The least that the disk's image will hold. A gzipped file is stored decompressed. */
 static uint64_t image_size_of(const struct bundle_disk *d)
 {
-    bool raw = d->format && same_text(d->format, "raw");
-
-    return raw && d->disk->size > d->upload_size ? d->disk->size : d->upload_size;
+    if (!d->format || !same_text(d->format, "raw"))
+        return d->upload_size;
+    uint64_t size = d->found_size ? d->found_size : d->upload_size;
+    return d->disk->size > size ? d->disk->size : size;
 }
 
 /* A disk that is too small is cut off, or is another one. Only OVF may declare more than a disk's header does. */
@@ -70,11 +73,10 @@ static void check_size(struct machine_import *m, size_t index)
                                "Disk %s: the file holds %" PRIu64 " bytes, but the description says %" PRIu64
                                ".",
                                d->disk->slot, size, d->disk->size));
-    else if (image_size_of(d) > GLANCE_SIZE_MAX)
-        add_problem(
-            m, vm_text(m->vm,
-                       "Disk %s: an image holds up to 1 TiB. A qcow2 file of the disk may be small enough.",
-                       d->disk->slot));
+    else if (d->upload_size > DECODE_FILE_MAX && size <= DECODE_FILE_MAX && !d->rearranged)
+        add_problem(m,
+                    vm_text(m->vm, "Disk %s: a file holds up to %" PRIu64 " TiB. Convert it with qemu-img.",
+                            d->disk->slot, DECODE_FILE_MAX >> 40));
     else if (size != (uint64_t)import_volume_gib(m, index) << 30)
         vm_note(m->vm, "The exact size of disk %s: its volume is larger, so zeros follow the disk's end.",
                 d->disk->slot);
@@ -99,9 +101,13 @@ static json_t *plan_disks(struct machine_import *m)
         if (d->problem) {
             add_problem(m, vm_text(vm, "Disk %s: %s.", slot, d->problem));
         } else if (d->part_count) {
-            m->image_ids[i] = image_id_of(m, d);
+            m->image_ids[i] = d->twin ? m->image_ids[d->twin - m->bundle.disks] : image_id_of(m, d);
             check_size(m, i);
         }
+        if (!d->left_out && (uint64_t)import_volume_gib(m, i) > DISK_SIZE_MAX >> 30)
+            add_problem(
+                m, vm_text(vm, "Disk %s: it has %" PRId64 " GiB, and a volume holds up to %" PRIu64 " GiB.",
+                           slot, import_volume_gib(m, i), DISK_SIZE_MAX >> 30));
         json_array_append_new(slots, json_string(slot));
         json_array_append_new(
             shown, json_pack("{s:s, s:s, s:s, s:s, s:I, s:I, s:b, s:b}", "slot", slot, "file",
@@ -311,6 +317,8 @@ WAITS static void check_quotas(struct machine_import *m, int64_t ports)
         volumes += !m->bundle.disks[i].left_out;
         gib += size;
         largest_gib = size > largest_gib ? size : largest_gib;
+        if (m->bundle.disks[i].twin)
+            continue;
         images += m->image_ids[i] && !import_image(m, i);
         if (m->image_ids[i] && !has_upload(m, i))
             mib += (int64_t)(image_size_of(&m->bundle.disks[i]) >> 20);

@@ -69,8 +69,10 @@ WAITS static bool is_uploaded(struct machine_import *m, size_t index)
                                                     (json_int_t)d->parts[i]->bytes.size)))
             rest_no_memory(m->call);
     struct slice digests = slice_str(d->decoding);
-    bool sparse = slice_is(slice_cut(&digests, ' '), "identity") &&
-                  (digests.size == 0 || d->upload_size <= DECODE_SPARSE_HASHED_MAX);
+    struct slice encoding = slice_cut(&digests, ' ');
+    bool sparse =
+        slice_is(encoding, DECODE_EXTENTS) ||
+        (slice_is(encoding, "identity") && (digests.size == 0 || d->upload_size <= DECODE_SPARSE_HASHED_MAX));
     json_object_set_new(m->answer, "upload",
                         json_pack("{s:s, s:o, s:b}", "image_id", id, "ranges", ranges, "sparse", sparse));
     set_status(m, "uploading", vm_text(m->vm, "Uploading disk %s.", d->disk->slot));

@@ -3,12 +3,17 @@
 #include <xxhash.h>
 
 #include "compute/image/decode.h"
-#include "compute/image/vmdk_join.h"
+#include "compute/image/vmdk_split.h"
 #include "compute/import/bundle.h"
 #include "compute/import/dictionary.h"
 #include "proxy/rest/rest.h"
 
-enum { DESCRIPTOR_MAX = 64 * 1024 };
+enum {
+    DESCRIPTOR_MAX = VM_DESCRIPTION_MAX,
+    /* One request holds the starts of so many of a machine's extents. The upload checks every sparse one. */
+    READ_FLAT_MAX = 256,
+    READ_SPARSE_MAX = 8192
+};
 
 /* A line 'ACCESS SECTORS TYPE "FILE" OFFSET'. */
 struct extent {
@@ -21,9 +26,9 @@ struct vmdk {
     struct bundle *bundle;
     struct bundle_disk *disk;
     struct dictionary descriptor;
-    struct bundle_file *grains[BUNDLE_FILES_MAX]; /* Of each sparse extent. They are uploaded last. */
     size_t sparse_count;
-    const char *file_sizes; /* For vmdk_join(). */
+    struct error
+        missing; /* The start of an extent. The other extents are still asked for, to save requests. */
 };
 
 static struct slice next_word(struct slice *rest)
@@ -64,16 +69,8 @@ static struct bundle_file *find_extent(struct vmdk *v, const char *name)
     const char *own = without_dot(v->disk->name), *slash = strrchr(own, '/');
     const char *path = vm_text(&b->vm, "%.*s%s", slash ? (int)(slash + 1 - own) : 0, own, name);
     struct bundle_file *found = NULL;
-    size_t count = 0;
+    size_t count = bundle_find(b, BY_PATH, path, &found) ?: bundle_find(b, BY_PATH_IN_ANY_CASE, path, &found);
 
-    for (int any_case = 0; any_case < 2 && count == 0; any_case++) {
-        for (struct bundle_file *f = b->files; f < b->files + b->file_count; f++) {
-            if ((any_case ? strcasecmp : strcmp)(without_dot(f->name), path) != 0)
-                continue;
-            found = f;
-            count++;
-        }
-    }
     if (count == 1 && !found->taken)
         return found;
     v->disk->problem = vm_text(&b->vm, "its extent %s %s", path,
@@ -97,33 +94,53 @@ static struct bundle_file *range_of(struct vmdk *v, struct bundle_file *file, ui
     return range;
 }
 
-WAITS static void add_file(struct vmdk *v, const struct extent *e, struct bundle_file *file, bool sparse)
+/* False: the start is not read. */
+WAITS static bool read_start(struct vmdk *v, const struct bundle_file *file, uint8_t *out, size_t size)
+{
+    struct error err = {0};
+    int rc = image_file_read(&file->bytes, 0, out, size, &err);
+
+    if (rc)
+        *(rc == -EAGAIN ? &v->missing : &v->bundle->vm.failure) = err;
+    else
+        v->disk->head_hash = XXH64(out, size, v->disk->head_hash);
+    return rc == 0;
+}
+
+WAITS static void add_flat(struct vmdk *v, const struct extent *e, struct bundle_file *file)
 {
     struct bundle_disk *d = v->disk;
-    struct vm *vm = &v->bundle->vm;
-    struct slice head = bundle_read_start(v->bundle, file, VMDK_SECTOR);
-    uint64_t sectors = file->bytes.size / VMDK_SECTOR;
-    struct vmdk_extent header;
+    uint8_t start[VMDK_SECTOR];
 
-    file->taken = true;
-    d->head_hash = XXH64(head.data, head.size, d->head_hash);
-    if (!sparse && e->offset + e->sectors > sectors) {
-        d->problem = vm_text(vm, "its extent %s is shorter than the descriptor says", file->name);
-    } else if (!sparse) {
-        d->parts[d->part_count++] = range_of(v, file, e->offset, e->sectors);
-    } else if (!vmdk_extent_parse(head, sectors, &header) || header.capacity != e->sectors ||
-               d->found_size / VMDK_SECTOR % VMDK_GRAIN_SECTORS ||
-               d->found_size / VMDK_SECTOR + e->sectors > VMDK_JOIN_SECTORS_MAX) {
-        d->problem = vm_text(vm,
+    if (e->offset + e->sectors > file->bytes.size / VMDK_SECTOR) {
+        d->problem = vm_text(&v->bundle->vm, "its extent %s is shorter than the descriptor says", file->name);
+        return;
+    }
+    if (v->bundle->extent_count <= READ_FLAT_MAX && e->sectors)
+        read_start(v, file, start, sizeof start);
+    d->parts[d->part_count++] = range_of(v, file, e->offset, e->sectors);
+}
+
+WAITS static void add_sparse(struct vmdk *v, const struct extent *e, struct bundle_file *file)
+{
+    struct bundle_disk *d = v->disk;
+    uint64_t sectors = file->bytes.size / VMDK_SECTOR;
+    uint8_t start[VMDK_HEADER_BYTES];
+    struct vmdk_extent header;
+    bool read =
+        sectors && v->bundle->extent_count <= READ_SPARSE_MAX && read_start(v, file, start, sizeof start);
+
+    if (sectors == 0 || (read && (!vmdk_extent_parse(slice_of(start, sizeof start), sectors, &header) ||
+                                  header.capacity != e->sectors))) {
+        d->problem = vm_text(&v->bundle->vm,
                              "its extent %s is damaged, or of an unusual kind; make one file of the disk "
                              "with qemu-img convert",
                              file->name);
-    } else {
-        d->parts[d->part_count++] = range_of(v, file, 0, header.metadata);
-        v->grains[v->sparse_count++] = range_of(v, file, header.metadata, sectors - header.metadata);
-        v->file_sizes = vm_text(vm, "%s %" PRIu64, v->file_sizes, sectors);
+        return;
     }
-    d->found_size += e->sectors * VMDK_SECTOR;
+    d->parts[d->part_count++] = range_of(v, file, 0, sectors);
+    d->rearranged = true;
+    v->sparse_count++;
 }
 
 WAITS static void add_extent(struct vmdk *v, struct slice line)
@@ -132,7 +149,7 @@ WAITS static void add_extent(struct vmdk *v, struct slice line)
     struct vm *vm = &v->bundle->vm;
     struct extent e;
 
-    if (!parse_extent(v, line, &e) || d->part_count == BUNDLE_FILES_MAX) {
+    if (!parse_extent(v, line, &e)) {
         d->problem = vm_text(vm, "the descriptor %s has an invalid extent", d->name);
         return;
     }
@@ -148,8 +165,36 @@ WAITS static void add_extent(struct vmdk *v, struct slice line)
     else if (v->sparse_count != (sparse ? d->part_count : 0))
         d->problem = "it has both flat and sparse extents; make one file of it with qemu-img convert";
     struct bundle_file *file = d->problem ? NULL : find_extent(v, without_dot(e.name));
-    if (file)
-        add_file(v, &e, file, sparse);
+    if (!file)
+        return;
+    file->taken = true;
+    v->bundle->extent_count++;
+    d->found_size += e.sectors * VMDK_SECTOR;
+    if (sparse)
+        add_sparse(v, &e, file);
+    else
+        add_flat(v, &e, file);
+}
+
+/* For vmdk_split_read(). */
+static void describe_sparse(struct vmdk *v)
+{
+    struct bundle_disk *d = v->disk;
+    struct text decoding = {.limit = DECODE_PROPERTY_MAX};
+
+    text_lit(&decoding, DECODE_EXTENTS " ");
+    text_number(&decoding, d->found_size / VMDK_SECTOR);
+    for (size_t first = 0, end = 0; first < d->part_count; first = end) {
+        while (end < d->part_count && d->parts[end]->bytes.size == d->parts[first]->bytes.size)
+            end++;
+        text_lit(&decoding, " ");
+        text_number(&decoding, d->parts[first]->bytes.size / VMDK_SECTOR);
+        if (end - first == 1)
+            continue;
+        text_lit(&decoding, "*");
+        text_number(&decoding, end - first);
+    }
+    bundle_set_decoding(v->bundle, d, &decoding);
 }
 
 WAITS static void add_extents(struct vmdk *v)
@@ -170,14 +215,12 @@ WAITS static void add_extents(struct vmdk *v)
     }
     if (!d->problem && d->found_size == 0)
         d->problem = vm_text(vm, "the descriptor %s names no extent", d->name);
-    for (size_t i = 0; i < v->sparse_count; i++)
-        d->parts[d->part_count++] = v->grains[i];
+    if (v->missing.code && !vm->failure.code)
+        vm->failure = v->missing;
     d->format = "raw";
     d->decoding = "identity";
-    if (v->sparse_count == 0)
-        return;
-    d->format = "vmdk";
-    d->decoding = vm_text(vm, DECODE_EXTENTS " %" PRIu64 "%s", d->found_size / VMDK_SECTOR, v->file_sizes);
+    if (v->sparse_count && !d->problem)
+        describe_sparse(v);
 }
 
 /* NULL: the disk's own files hold all its data, readably. */
@@ -198,7 +241,7 @@ static const char *find_obstacle(struct vmdk *v)
 
 bool bundle_read_vmdk(struct bundle *b, struct bundle_disk *d, struct slice head)
 {
-    struct vmdk v = {.bundle = b, .disk = d, .file_sizes = ""};
+    struct vmdk v = {.bundle = b, .disk = d};
     bool embedded = slice_starts(head, SLICE("KDMV")) && head.size > VMDK_SECTOR;
 
     if (d->disk->raw || d->part_count > 1)

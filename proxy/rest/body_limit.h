@@ -4,7 +4,7 @@
 
 #include "proxy/rest/rest.h"
 
-enum { REST_FILE_BODY_MAX = 4 * REST_MANY_BODY_MAX };
+enum { REST_FILE_BODY_MAX = 8 * REST_MANY_BODY_MAX };
 
 /* Before rest_handle(), for an API with 'large_bodies' whose requests carry files. The larger arena is the permission:
  * reading a chunked body takes several times its size. */

@@ -1,44 +1,58 @@
 /* Fixed samples of docs/formats/machine-import.md keep their meaning. */
 #include <zstd.h>
 
+#include "base/text.h"
 #include "compute/image/decode.h"
-#include "compute/image/vmdk_join.h"
+#include "compute/image/vmdk_split.h"
 #include "proto/server.pb-c.h"
 #include "tests/lib/test.h"
 
-#define DECODING "vmdk-extents 256 130 2"
+#define DECODING "vmdk-split 384 134*2 140"
 #define FIRMWARE "\022\000\022\021\050\265\057\375\044\004\041\000\000\166\141\162\163\032\330\333\270"
 
-/* Each extent has 128 sectors of the disk. Its metadata is a header and an empty directory. */
-static int read_sector(void *ctx, uint8_t *out, size_t size)
-{
-    static const uint8_t sectors[2][VMDK_SECTOR] = {
-        {'K', 'D', 'M', 'V', 1, [12] = 128, [20] = 128, [45] = 2, [56] = 1, [64] = 2}};
-    size_t *count = ctx;
+struct files {
+    size_t count;
+    uint64_t read, written;
+};
 
-    assert_int_equal(size, VMDK_SECTOR);
-    memcpy(out, sectors[(*count)++ % 2], size);
+/* Each extent has 128 sectors of the disk. Its file has a header, a directory, a table and the one grain. */
+static int read_files(void *ctx, uint8_t *out, uint64_t size)
+{
+    static const uint8_t starts[4][VMDK_HEADER_BYTES] = {
+        {'K', 'D', 'M', 'V', 1, [12] = 128, [20] = 128, [45] = 2, [56] = 1, [64] = 6}, {2}, {6}, {'x'}};
+    struct files *files = ctx;
+
+    files->read += size;
+    if (!out)
+        return 0;
+    memset(out, 0, size);
+    memcpy(out, starts[files->count++ % 4], VMDK_HEADER_BYTES);
     return 0;
 }
 
-static int discard(void *ctx, struct slice bytes)
+static int write_disk(void *ctx, uint64_t offset, struct slice bytes)
 {
-    (void)ctx;
-    (void)bytes;
+    struct files *files = ctx;
+
+    assert_int_equal(offset, files->written);
+    assert_int_equal(bytes.data[0], 'x');
+    files->written += bytes.size;
     return 0;
 }
 
 WAITS static void decoding__has_the_sectors_of_the_disk_and_of_each_file(void **state)
 {
     struct slice sizes = SLICE(DECODING);
-    size_t count = 0;
-    const struct vmdk_stream stream = {read_sector, discard, &count};
-    uint64_t grain_bytes = 0;
+    struct files files = {0};
+    uint64_t capacity = 0;
 
     (void)state;
     assert_true(slice_is(slice_cut(&sizes, ' '), DECODE_EXTENTS));
-    assert_int_equal(vmdk_join(&stream, sizes, &grain_bytes, NULL), 0);
-    assert_int_equal(grain_bytes, 128 * VMDK_SECTOR);
+    assert_true(slice_u64(slice_cut(&sizes, ' '), &capacity));
+    assert_int_equal(
+        vmdk_split_read(&(struct vmdk_stream){read_files, write_disk, &files}, capacity, sizes, NULL), 0);
+    assert_int_equal(files.read, (134 + 134 + 140) * VMDK_SECTOR);
+    assert_int_equal(files.written, 384 * VMDK_SECTOR);
 }
 
 static void firmware__of_an_import_names_no_host(void **state)

@@ -34,4 +34,4 @@ export interface ImportPlan {
     server_id?: string
 }
 
-export type ImportAnswer = { import: ImportPlan | { read: FileRange } }
+export type ImportAnswer = { import: ImportPlan | { read: FileRange; reads?: FileRange[] } }

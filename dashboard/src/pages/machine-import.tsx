@@ -27,7 +27,7 @@ async function base64(blob: Blob): Promise<string> {
 }
 
 class Machine {
-    private pieces = new Map<string, FileRange & { data: string }>()
+    private pieces = new Map<number, Map<string, FileRange & { data: string }>>() // By file, and by range.
 
     constructor(readonly files: File[]) {}
 
@@ -39,16 +39,17 @@ class Machine {
                 name,
                 size,
                 modified: lastModified,
-                pieces: [...this.pieces.values()].filter(piece => piece.file === index),
+                pieces: [...(this.pieces.get(index)?.values() ?? [])],
             }))
             const body = { import: { ...options, files } }
             const answer = (await call<ImportAnswer>('compute', 'POST', '/machine-imports/' + action, body, { signal }))
                 .import
             if (!('read' in answer)) return answer
-            this.pieces.set(JSON.stringify(answer.read), {
-                ...answer.read,
-                data: await base64(this.slice(answer.read)),
-            })
+            for (const range of answer.reads ?? [answer.read]) {
+                const piece = { ...range, data: await base64(this.slice(range)) }
+                const others = this.pieces.get(range.file) ?? []
+                this.pieces.set(range.file, new Map([...others, [JSON.stringify(range), piece]]))
+            }
         }
     }
 }

@@ -9,7 +9,8 @@ from pathlib import Path
 
 from testkit import guest_vm
 from testkit.cloud import Cloud, Report, check, payload
-from testkit.exports import MAC, Importer, libvirt, ovmf_variables, proxmox, virtualbox, vmdk_descriptor, vmware, vmx
+from testkit.exports import (MAC, Importer, item, libvirt, ovmf_variables, proxmox, virtualbox, vmdk_descriptor, vmware,
+                             vmx)
 from testkit.nbd_client import Disk
 from testkit.server_lab import ServerLab
 
@@ -102,6 +103,24 @@ def test_descriptions():
             check(plan_of(long)['disks'] == plan_of(short)['disks'])
 
 
+def test_large_plans():
+    lab.api.ok(200, 'PUT', f'//v3/{lab.api.project}/os-quota-sets/{lab.api.project}',
+               {'quota_set': {'gigabytes': -1}}, service='volume')
+
+    with report.test('a flat disk of 2 TiB, and one in 300 pieces, have no problem'):
+        os.truncate(cli.folder / cli.write('big-flat.vmdk', BOOT), 2048 * GIB)
+        cli.write('big.vmdk', vmdk_descriptor(f'RW {2048 * GIB // 512} VMFS "big-flat.vmdk"'))
+        qemu_img('create', '-f', 'vmdk', '-o', 'subformat=twoGbMaxExtentSparse', 'big2.vmdk', '600G')
+        plan = cli.plan(cli.write('machine', vmx(['big.vmdk', 'big2.vmdk'])), *cli.folder.glob('big*'), NETWORK)
+        check([disk['size'] for disk in plan['disks']] == [2048, 600])
+
+    with report.test('a blank disk that an OVF attaches twice gives two'):
+        more = ''.join(item(17, n, AddressOnParent=n, Parent=3, HostResource='ovf:/disk/blank') for n in (10, 11))
+        blank = f'<Disk ovf:diskId="blank" ovf:capacity="{3 * GIB}"/></DiskSection>'
+        plan = plan_of(vmware(PAIR, more=more).replace('</DiskSection>', blank))
+        check([(disk['slot'], disk['size']) for disk in plan['disks'][2:]] == [('blank', 3), ('blank-2', 3)])
+
+
 def test_refusals():
     with report.test('a disk whose data is incomplete or elsewhere is refused by name'):
         words = cli.write('web.vmx', vmx(['web.vmdk'])), 'web.vmdk', 'web-flat.vmdk', NETWORK
@@ -155,7 +174,7 @@ def test_refusals():
                    raw=struct.pack('>3Q', GIB, GIB, 0))
         lab.api.ok(204, 'PUT', f'//v2/images/{image}/tags/machine-import-runs', service='image')
         for status, *numbers in ((415, 512), (415, 512, 513, 0), (415, 512, 0, 0), (415, 512, 0, 512),
-                                 (415, 512, 1, 2 ** 64 - 1), (415, 2 ** 41, 2 ** 41, 0), (415, 512, 512, 0, 0),
+                                 (415, 512, 1, 2 ** 64 - 1), (415, 2 ** 47, 2 ** 47, 0), (415, 512, 512, 0, 0),
                                  (204, GIB, GIB, 0)):
             lab.api.ok(status, 'PUT', f'//v2/images/{image}/encoded/file', service='image',
                        raw=struct.pack(f'>{len(numbers)}Q', *numbers), headers=headers)
@@ -324,6 +343,7 @@ with Cloud() as cloud:
     for name in PAIR:
         qemu_img('convert', '-f', 'raw', '-O', 'vmdk', 'web-flat.vmdk', name)
     test_descriptions()
+    test_large_plans()
     test_refusals()
     test_boot()
     test_variables()

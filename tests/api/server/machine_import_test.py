@@ -201,7 +201,7 @@ def test_refusals():
 
     with report.test('a gzipped disk of the wrong size makes no server, and a deactivated upload is kept'):
         words = 'b.conf', cli.write('boot.gz', gzip.compress(DISKS[0])), '--name=web'
-        for why, size in ('up to 1 TiB', '2T'), ('the description says', '2M'):
+        for why, size in ('a volume holds up to', '65T'), ('the description says', '2M'):
             cli.write('b.conf', 'sata0: local:boot,size=' + size)
             cli.refused(why, *words)
         lab.api.ok(204, 'POST', f'//v2/images/{uploads("id")[0]}/actions/deactivate', service='image')

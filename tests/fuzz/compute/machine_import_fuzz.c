@@ -26,7 +26,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     static const char *const names[] = {"machine", "web.mf", "disk1", "file2", "file3"};
     struct slice rest = slice_of(data, size), files[REST_COUNT(names)];
     struct arena arena;
-    struct bundle b = {.vm.arena = &arena, .file_count = REST_COUNT(names)};
+    static struct bundle_file all[REST_COUNT(names) + OVA_MEMBERS_MAX];
+    struct bundle b = {.vm.arena = &arena, .files = all, .file_count = REST_COUNT(names)};
 
     arena_init(&arena, REST_MANY_ARENA_MAX);
     for (size_t i = 0; i < REST_COUNT(names); i++) {

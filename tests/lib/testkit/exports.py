@@ -192,9 +192,9 @@ class Importer:
         (self.folder / name).write_bytes(data.encode() if isinstance(data, str) else data)
         return name
 
-    def start(self, *words):
+    def start(self, *words, **options):
         return subprocess.Popen([PROGRAM, 'import', '--json', *words], cwd=self.folder, env=self.env, text=True,
-                                stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+                                stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, **options)
 
     def finish(self, process, status=0):
         try:
