@@ -1,6 +1,8 @@
 /* identity/key_change.c - see key_change.h. */
 #include "identity/key_change.h"
 
+#include <assert.h>
+
 #include "identity/external.h"
 #include "identity/private.h"
 
@@ -26,6 +28,7 @@ struct change {
 /* Where a directory or a provider has its secret. */
 static Rs__IdentitySealed **login_secret(ProtobufCMessage *record, int kind)
 {
+    assert(kind == MODEL_DIRECTORY || kind == MODEL_PROVIDER);
     return kind == MODEL_DIRECTORY ? &((Rs__IdentityDirectory *)record)->bind_password
                                    : &((Rs__IdentityProvider *)record)->client_secret;
 }
@@ -134,6 +137,7 @@ static bool edit_add(struct change *c, Rs__IdentityKeys *keys)
     key->secret = (ProtobufCBinaryData){TOKEN_KEY_BYTES, secret};
     key->created_s = c->now_s;
     list[count++] = key;
+    assert(count <= keys->n_keys + 1);
     keys->keys = list;
     keys->n_keys = count;
     return true;
@@ -174,6 +178,8 @@ static bool edit_drop_older(struct change *c, Rs__IdentityKeys *keys)
         return false;
     keys->keys += at;
     keys->n_keys -= at;
+    assert(keys->n_keys > 0 &&
+           keys->keys[0]->id == c->id); /* A key remains, and none older than the new one. */
     return true;
 }
 
@@ -183,6 +189,7 @@ static bool edit_retire_older(struct change *c, Rs__IdentityKeys *keys)
     bool changed = false;
 
     for (size_t i = 0; i < at && at < keys->n_keys; i++) {
+        assert(i + 1 < keys->n_keys); /* The last key seals. */
         changed |= keys->keys[i]->created_s != KEY_RETIRED;
         keys->keys[i]->created_s = KEY_RETIRED;
     }
