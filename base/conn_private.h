@@ -4,6 +4,7 @@
 
 #include <netinet/in.h>
 #include <openssl/ssl.h>
+#include <sys/queue.h>
 #include <sys/un.h>
 
 #include "base/conn.h"
@@ -24,6 +25,12 @@ struct conn {
     struct conn_pace    *pace;      /* Of conn_bulk.c; may be NULL. */
     uint32_t             calls;     /* Reads and writes since it last let others run. */
     struct sockaddr_storage peer;
+    struct {                        /* Of conn_members.c. */
+        LIST_ENTRY(conn) link;
+        uint64_t         number;    /* 0: it is not listed. */
+        X509            *peer;      /* NULL: it has shown none yet. */
+        bool             established, is_rpc;
+    } listed;
 };
 
 struct listener {
@@ -68,6 +75,11 @@ socklen_t address_size(const struct sockaddr_storage *address);
 /* conn_pass.c: as recv() and sendmsg(). */
 ssize_t conn_tally_recv(struct conn_tally *tally, int fd, void *data, size_t capacity);
 ssize_t conn_tally_send(struct conn_tally *tally, int fd, const struct msghdr *message);
+
+/* conn_members.c: before a member's handshake; after it; and before any connection is freed. */
+void conn_members_add(struct conn *conn);
+void conn_members_note_handshake(struct conn *conn);
+void conn_members_remove(struct conn *conn);
 
 /* conn_tls.c */
 WAITS int conn_tls_read(struct conn *conn, void *data, size_t capacity, int64_t deadline, size_t *ret_size);

@@ -353,6 +353,8 @@ int conn_start_tls(struct conn *conn, struct tls *tls, const char *name, int64_t
     assert(!conn->ssl);
     if (conn->pfd.closed)
         return -E_CLOSED;
+    if (tls->options.members)
+        conn_members_add(conn);
     pthread_mutex_lock(&tls->lock);
     reload_if_changed(tls);
     struct tls_call call = { .ssl = tls->ctx ? SSL_new(tls->ctx) : NULL };
@@ -386,6 +388,8 @@ int conn_start_tls(struct conn *conn, struct tls *tls, const char *name, int64_t
     }
     conn->ssl = call.ssl;
     conn->member = tls->options.members;
+    if (conn->member)
+        conn_members_note_handshake(conn);
     conn->pfd.readable = conn->pfd.writable = true;
     return 0;
 }
@@ -546,6 +550,7 @@ void conn_tls_end(struct conn *conn)
 
 void conn_tls_free(struct conn *conn)
 {
+    conn_members_remove(conn);
     SSL_free(conn->ssl);
     conn->ssl = NULL;
 }

@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/schedule/conn_bulk.h"
 #include "base/schedule/conn_window.h"
+#include "base/conn_members.h"
 #include "base/conn_paced.h"
 #include "base/conn_tcp.h"
 #include "base/counter.h"
@@ -133,13 +134,6 @@ void tcp_link_shut(struct link *link)
     if (link->twin)
         shut_one(link->twin);
     shut_one(link);
-}
-
-bool tcp_link_is_kept(const struct link *link, rpc_tcp_keeps keeps, const void *ctx)
-{
-    const struct conn *bulk = link->twin ? link->twin->conn : NULL;
-
-    return link->closed || (keeps(ctx, link->conn) && (!bulk || keeps(ctx, bulk)));
 }
 
 static int queue_frame(struct link *link, const struct rpc_frame *frame)
@@ -484,6 +478,7 @@ static void start_link(struct link *link, struct conn *conn, const struct rpc_cr
     link->conn = conn;
     link->credential = *credential;
     link->credential.lane = lane;
+    conn_members_note_rpc(conn);
     conn_limit_unsent(conn, UNSENT_BYTES);
     spawn_or_shut(link, "rpc-write", writer_task);
     if (link->bulk)

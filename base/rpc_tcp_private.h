@@ -1,11 +1,11 @@
-/* base/rpc_tcp_private.h - what the rpc_tcp*.c files share. Nobody else includes this. */
+/* base/rpc_tcp_private.h - what rpc_tcp.c and rpc_tcp_link.c share. Nobody else includes this. */
 #ifndef BASE_RPC_TCP_PRIVATE_H
 #define BASE_RPC_TCP_PRIVATE_H
 
 #include "base/loops.h"
 #include "base/release.h"
 #include "base/rpc_private.h"
-#include "base/rpc_tcp_sift.h"
+#include "base/rpc_tcp.h"
 
 struct link;
 
@@ -74,7 +74,5 @@ void tcp_link_join(struct link *link, uint64_t pair_id, struct conn *conn,
                    const struct rpc_credential *credential);
 int tcp_link_push(struct link *link, const struct rpc_frame *frame);
 void tcp_link_shut(struct link *link);
-/* Is it closed already, or are both connections of its pair kept? */
-bool tcp_link_is_kept(const struct link *link, rpc_tcp_keeps keeps, const void *ctx);
 
 #endif

@@ -415,6 +415,24 @@ bool ca_credential(X509 *cert, int64_t now_s, struct rpc_credential *ret)
     return read_serial(cert, ret->serial);
 }
 
+bool ca_holder_of_x509(X509 *cert, struct ca_holder *ret)
+{
+    struct rpc_credential credential;
+    bool                  good = ca_credential(cert, 0, &credential) && X509_pubkey_digest(cert, EVP_sha256(), ret->key, NULL) == 1;
+
+    ret->node = credential.node;
+    return good;
+}
+
+bool ca_holder_of(const char *cas, const char *cert_pem, struct ca_holder *ret)
+{
+    X509 *cert = read_cert(cert_pem);
+    bool  good = ca_has_signed_x509(cas, cert) && ca_holder_of_x509(cert, ret);
+
+    X509_free(cert);
+    return good;
+}
+
 static bool add_revoked(X509_CRL *list, const char *serial, ASN1_TIME *since)
 {
     BIGNUM       *number = NULL;

@@ -53,6 +53,15 @@ bool ca_key_fits(const char *key, const char *certs);
 bool ca_has_signed(const char *cas, const char *cert);
 bool ca_has_signed_x509(const char *cas, struct x509_st *cert_or_null);
 
+struct ca_holder {
+    uint32_t      node;   /* 0: the certificate names none. */
+    unsigned char key[CA_FINGERPRINT_BYTES];   /* SHA-256 of the public key. */
+};
+/* False: the certificate is malformed. */
+bool ca_holder_of_x509(struct x509_st *cert, struct ca_holder *ret);
+/* False: also if none of the CAs has signed it. */
+bool ca_holder_of(const char *cas, const char *cert, struct ca_holder *ret);
+
 /* The subject's organisational units are "node:ID" and "role:NAME". False: they are malformed. */
 bool ca_credential(struct x509_st *cert, int64_t now_s, struct rpc_credential *ret);
 

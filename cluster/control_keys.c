@@ -70,6 +70,7 @@ const struct control_key control_keys[] = {
 
     /* The nodes' files do not go back with a restore, so an old replacement must not go on. */
     {"secrets-replacement", KEY_TRANSIENT, MEMBERS_READ},
+    {"secrets-replacement/", 0, MEMBERS_READ, OWNED(NODE_MEMBER, NODE_IN_KEY)},
 
     /* The name leads to the public address of these machines. */
     {"acme/", .traits = KEY_OF_MACHINES},

@@ -104,10 +104,12 @@ WAITS static int change_authority(struct cloud *cloud, const struct replacement 
         rc = authority_keep_key(cloud, r->ca, json_text_of(request, "ca_key"), r->stage >= SECRETS_SIGN, err);
     if (rc == 0 && r->stage >= SECRETS_RENEW)
         rc = authority_renew(cloud, r->ca, err);
+    if (rc == 0 && r->stage >= SECRETS_RENEW)
+        rc = authority_publish(cloud, r->ca, err);
     if (rc == 0 && r->stage >= SECRETS_DROP)
         rc = authority_trust_only(cloud, r->ca, err);
     if (rc == 0 && r->stage >= SECRETS_DROP)
-        rc = authority_end_connections(cloud, r->ca, may_restart, err);
+        rc = authority_end_connections(cloud, r->ca, err);
     return rc ? rc : authority_tell_etcd(cloud, may_restart, err);
 }
 

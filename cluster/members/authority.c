@@ -1,22 +1,24 @@
 /* cluster/members/authority.c - see authority.h. Each change replaces one file, so a crash leaves none half done. */
 #include "cluster/members/authority.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/conn_members.h"
 #include "base/log.h"
-#include "base/rpc_tcp_sift.h"
 #include "cluster/cloud_private.h"
 #include "cluster/members/certificates.h"
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/ring_file.h"
 
 #define KEY_END "-----END PRIVATE KEY-----\n"
+#define CERTIFICATES "secrets-replacement/"
 
-enum { PATH_BYTES = ENV_PATH_MAX + 32, RECONNECT_MS = 3 * RPC_TCP_BACKOFF_MIN_MS };
+enum { PATH_BYTES = ENV_PATH_MAX + 32, HANDSHAKES_MS = 10000, CERTIFICATES_ARENA_MAX = 64 * 1024 * 1024 };
 
 bool authority_is_replaceable(const struct cloud_plan *plan)
 {
@@ -36,6 +38,7 @@ static int write_pems(const struct cloud *cloud, const char *name, struct slice 
 {
     char path[PATH_BYTES], *text = malloc(CA_PEM_MAX);
 
+    assert(first.size + strlen(second) > 0); /* An empty file would end the node's trust, or its key. */
     if (!text)
         return error_set(err, -ENOMEM, "no memory");
     int rc = snprintf(text, CA_PEM_MAX, "%.*s%s", SLICE_ARG(first), second) < CA_PEM_MAX
@@ -103,6 +106,7 @@ int authority_make(struct cloud *cloud, char **ret_ca, struct error *err)
 {
     char name[CA_NAME_MAX], *key = NULL, *ca = NULL;
 
+    assert(authority_is_replaceable(cloud->plan));
     snprintf(name, sizeof name, "ringstack cluster %016" PRIx64, env_random64(cloud->env));
     int rc = ca_make(name, cloud_wall_s(cloud), &key, &ca, err);
     if (rc == 0)
@@ -146,6 +150,7 @@ int authority_trust(struct cloud *cloud, const char *ca, struct error *err)
     const struct cloud_plan *plan = cloud->plan;
     char *trusted = NULL;
 
+    assert(ca[0]); /* Any text would seem to have it. */
     if (!plan->rpc_ca || !is_file(cloud, "ca.pem", plan->rpc_ca) ||
         !is_file(cloud, "node.pem", plan->rpc_cert))
         return error_set(err, -E_CONFLICT,
@@ -196,20 +201,95 @@ int authority_trust_only(struct cloud *cloud, const char *ca, struct error *err)
 
 /* --- Connections. --- */
 
-static bool peer_is_signed(const void *ca, const struct conn *conn)
+int authority_publish(struct cloud *cloud, const char *ca, struct error *err)
 {
-    return ca_has_signed_x509(ca, conn_peer_certificate(conn));
+    char key[sizeof CERTIFICATES + 16], *cert = NULL;
+    struct control_entry entry;
+    struct arena arena;
+    int rc = certificates_read(cloud->plan->data, "node.pem", &cert, err);
+
+    if (rc)
+        return rc;
+    snprintf(key, sizeof key, CERTIFICATES "%u", cloud->plan->node_id);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    if (!ca_has_signed(ca, cert))
+        rc = -EAGAIN;
+    else if (control_get(cloud->control, slice_str(key), &arena, &entry) != 0 || !slice_is(entry.value, cert))
+        rc = control_put(cloud->control, slice_str(key), slice_str(cert), NULL);
+    arena_done(&arena);
+    free(cert);
+    return rc ? error_set(err, rc, "it cannot store its new certificate: %s", error_text(rc)) : 0;
 }
 
-/* One peer at a time, so that the others make a quorum while it connects again. */
-int authority_end_connections(struct cloud *cloud, const char *ca, bool may_restart, struct error *err)
+struct sifting {
+    const char *ca;
+    const char **certs; /* As the members have published them. */
+    uint32_t cert_count;
+    struct ca_holder *holders; /* Of those that the CA has signed. */
+    uint32_t holder_count, ended;
+};
+
+/* A renewal keeps the node's key, and the handshake has shown that the peer has it. The old CA's holder can name any
+ * node in a certificate, but lacks that node's key. So no connection between members has to end. */
+static bool is_of_member(const void *ctx, struct x509_st *peer, bool is_rpc)
 {
-    if (!cloud->tcp || !rpc_tcp_sift(cloud->tcp, peer_is_signed, ca, may_restart))
-        return 0;
-    if (!may_restart)
-        return error_set(err, -ERESTART, "it has to end connections of the old CA, once all nodes answer");
-    int rc = task_sleep(RECONNECT_MS * NS_PER_MS);
-    return rc ? rc : error_set(err, -EAGAIN, "it has ended connections of the old CA");
+    const struct sifting *s = ctx;
+    struct ca_holder shown;
+
+    (void)is_rpc;
+    if (!ca_holder_of_x509(peer, &shown))
+        return false;
+    for (const struct ca_holder *h = s->holders; h < s->holders + s->holder_count; h++)
+        if ((shown.node == h->node || !shown.node) && memcmp(shown.key, h->key, sizeof shown.key) == 0)
+            return true;
+    return ca_has_signed_x509(s->ca, peer);
+}
+
+/* On a worker, since it checks a signature for each member. */
+static void sift(void *arg)
+{
+    struct sifting *s = arg;
+
+    for (uint32_t i = 0; i < s->cert_count; i++)
+        s->holder_count += ca_holder_of(s->ca, s->certs[i], &s->holders[s->holder_count]);
+    s->ended = conn_members_sift(is_of_member, s);
+}
+
+WAITS static int read_certificates(struct cloud *cloud, struct arena *arena, struct sifting *s)
+{
+    struct control_entry *entries;
+    uint64_t revision;
+    int rc = control_prefix(cloud->control, SLICE(CERTIFICATES), arena, &entries, &s->cert_count, &revision);
+
+    if (rc)
+        return rc;
+    s->certs = arena_array(arena, const char *, s->cert_count + 1);
+    s->holders = arena_array(arena, struct ca_holder, s->cert_count + 1);
+    if (!s->certs || !s->holders)
+        return -ENOMEM;
+    for (uint32_t i = 0; i < s->cert_count; i++)
+        if ((s->certs[i] = arena_str(arena, entries[i].value)) == NULL)
+            return -ENOMEM;
+    return 0;
+}
+
+int authority_end_connections(struct cloud *cloud, const char *ca, struct error *err)
+{
+    struct sifting s = {.ca = ca};
+    struct arena arena;
+    int waited = conn_members_await_handshakes(cloud->env, env_now(cloud->env) + HANDSHAKES_MS * NS_PER_MS);
+
+    arena_init(&arena, CERTIFICATES_ARENA_MAX);
+    int rc = read_certificates(cloud, &arena, &s);
+    if (rc == 0)
+        rc = env_work(cloud->env, WORK_CPU, sift, &s);
+    arena_done(&arena);
+    if (s.ended)
+        log_warn("node.connections_ended", "count=%u why=\"only the old CA vouches for their peers\"",
+                 s.ended);
+    if (rc)
+        return error_set(err, rc, "it cannot check its open connections: %s", error_text(rc));
+    return waited ? error_set(err, waited, "a connection to it stays in its TLS handshake") : 0;
 }
 
 /* --- etcd. --- */

@@ -1,4 +1,4 @@
-/* cluster/members/authority.h - a node's files while the cluster's CA is replaced. docs/formats/secrets.md
+/* cluster/members/authority.h - a node's files and connections while the CA is replaced. docs/formats/secrets.md
  *
  * 'ca' is the new CA's certificate. Each step can be repeated, and returns 0 only if it found its work done.
  * -EAGAIN: it has just done some, or has to wait, and the error's text says which. */
@@ -26,10 +26,12 @@ int authority_keep_key(struct cloud *cloud, const char *ca, const char *offered,
                        struct error *err);
 /* Gets each certificate of the node from that CA. */
 WAITS int authority_renew(struct cloud *cloud, const char *ca, struct error *err);
+/* Shows the other members, through the control store, which key that CA has certified for this node. */
+WAITS int authority_publish(struct cloud *cloud, const char *ca, struct error *err);
 /* Ends the trust in all other CAs. */
 int authority_trust_only(struct cloud *cloud, const char *ca, struct error *err);
-/* Ends the RPC connections of one peer that has shown another CA's certificate. -ERESTART: that needs 'may_restart'. */
-WAITS int authority_end_connections(struct cloud *cloud, const char *ca, bool may_restart, struct error *err);
+/* After that, and once all members have published: ends the connections of peers with no key that the CA has certified. */
+WAITS int authority_end_connections(struct cloud *cloud, const char *ca, struct error *err);
 /* Makes the node's etcd member trust what the node does. -ERESTART: that needs 'may_restart'. */
 WAITS int authority_tell_etcd(struct cloud *cloud, bool may_restart, struct error *err);
 

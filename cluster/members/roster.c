@@ -1,9 +1,11 @@
 /* cluster/members/roster.c - see roster.h. */
 #include "cluster/members/roster.h"
 
+#include "base/conn_members.h"
 #include "base/log.h"
 #include "base/record.h"
 #include "base/rpc_tcp.h"
+#include "cluster/cluster_ca.h"
 #include "cluster/cluster_clock.h"
 #include "cluster/drive_classes.h"
 #include "cluster/members/access.h"
@@ -111,6 +113,15 @@ static int follow_address(struct cloud *cloud, struct cloud_node *node, struct e
     return connect_node(cloud, record, err);
 }
 
+/* RPC stays open, since it refuses each call and tells the node why. A stream is checked only when it opens. */
+static bool outlasts_removal(const void *record, struct x509_st *peer, bool is_rpc)
+{
+    struct rpc_credential credential;
+
+    return is_rpc || !ca_credential(peer, 0, &credential) ||
+           credential.node != ((const Rs__ClusterNode *)record)->id;
+}
+
 int roster_take_node(struct cloud *cloud, struct slice value, bool *ret_joined, struct error *err)
 {
     struct cloud_plan *plan = cloud->growing;
@@ -126,10 +137,12 @@ int roster_take_node(struct cloud *cloud, struct slice value, bool *ret_joined, 
             continue;
         node->record = record;
         follow_domains(plan, record);
-        if (!record->left)
+        if (!record->left) {
             node->departure = 0;
-        else if (!node->departure)
+        } else if (!node->departure) {
             node->departure = ++cloud->members->departures;
+            conn_members_sift(outlasts_removal, record);
+        }
         return follow_address(cloud, node, err);
     }
     *ret_joined = !record->left;

@@ -151,6 +151,7 @@ static void roles__have_their_rights_on_records_of_others(struct cloud_model *m)
         {"recover/1", "wwwr"},
         {"backup-time", "wwrr"},
         {"secrets-replacement", "wrrr"},
+        {"secrets-replacement/99", "wrrr"},
         {"activity/keep-days", "wwrr"},
         {"activity/receivers", "ww--"},
         {"nova/keypair/1", "ww--"},
@@ -462,6 +463,8 @@ static void host__reports_the_status_of_its_part_of_the_networks(struct cloud_mo
     allowed(put(HOST, "neutron/host/e", ANY));
     allowed(put(HOST, "neutron/machine/5", ANY));
     refused(put(HOST, "neutron/machine/1", ANY));
+    allowed(put(HOST, "secrets-replacement/5", ANY));
+    refused(put(HOST, "secrets-replacement/1", ANY));
     allowed(put(HOST, "neutron/firewall-report/1/e", ANY));
     allowed(put(HOST, "neutron/vpn-report/1/e", ANY));
     refused(put(HOST, "neutron/vpn-report/e/a", ANY));

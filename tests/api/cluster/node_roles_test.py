@@ -218,6 +218,10 @@ def test_cluster(top, store):
                 for port in 4, 5:
                     check([etcd_accepts(control, m, port) for m in machines + [compute]] ==
                           [True, False, False, False], port)
+        with report.test(name + 'a_removed_host_loses_its_streams'), Peer(compute, proxy, stream=b's' * 16) as stream:
+            check(stream.read(8) == b'NBDMAGIC')
+            run('remove', '4', '--data', control.data)
+            check(stream.is_ended(10))
         with report.test(name + 'all_apis_are_on_https'):
             check_https(control, proxy)
         if store == 'own':

@@ -71,14 +71,14 @@ class Refused(Exception):
 
 class Peer:
     """From 'who' to 'to', which have a 'data' directory and a 'config' file.
-    With 'stream', the connection is one with that tag."""
+    With 'stream', the connection is one with that tag. Two connections in one node's name need another 'successor'."""
 
-    def __init__(self, who, to, node=None, cert='node', stream=None):
+    def __init__(self, who, to, node=None, cert='node', stream=None, successor=0):
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
         tls.load_cert_chain('%s/tls/%s.pem' % (who.data, cert), '%s/tls/%s-key.pem' % (who.data, cert))
         self.cluster, self.to = int(setting(to, 'id'), 16), int(setting(to, 'node'))
-        self.id, self.calls = SUCCESSOR + 2 * (node or int(setting(who, 'node'))), 0
+        self.id, self.calls = SUCCESSOR + 2 * (node or int(setting(who, 'node'))) + successor, 0
         self.socket = tls.wrap_socket(socket.create_connection(address_of(to), 30))
         hello = struct.pack('<8sIIQIII16s4x', b'RSHELLO', 1, OWN_RELEASE, self.cluster, self.id, self.to,
                             bool(stream), stream or b'')
@@ -132,6 +132,17 @@ class Peer:
             return len(self.read(10)) == 10
         except (Refused, OSError):
             return False
+
+    def is_ended(self, seconds):
+        """On a stream whose NBD handshake it never answers: does the other side close it in that time?"""
+        self.socket.settimeout(seconds)
+        try:
+            self.read(4096)
+        except (Refused, ssl.SSLError, ConnectionError):
+            return True
+        except TimeoutError:
+            pass
+        return False
 
     def put(self, key, value):
         return self.txn(field(5, field(2, key) + field(3, value)))

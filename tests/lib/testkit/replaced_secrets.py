@@ -1,13 +1,16 @@
-"""What a client gets from a cloud's secrets at one moment, for tests of `cluster replace-secrets`."""
+"""What a client or a node gets from a cloud's secrets at one moment, for tests of `cluster replace-secrets`."""
 import hashlib
 import hmac
 import http.client
-from contextlib import closing
+import ssl
+import threading
+from contextlib import closing, suppress
 from pathlib import Path
 
 from testkit.cinder import Api
-from testkit.cloud import check
+from testkit.cloud import check, openssl
 from testkit.nbd_client import Disk
+from testkit.node_rpc import NODE_STATUS, Refused
 
 METADATA, NBD = 8, 9
 NO_SERVER = '00000000-0000-4000-8000-000000000000'
@@ -44,6 +47,32 @@ class Issued:
         check(token in (200, 401) and metadata in (404, 403), (token, metadata))
         found = {'token': token == 200, 'nbd': self.opens(host), 'metadata': metadata == 404}
         return {name for name, good in found.items() if good}
+
+
+def make_certificate(tls, name, *roles):
+    """made.pem in a copy of a control node's tls directory: for node 1, with a key that the node does not have."""
+    openssl('req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-days', '2',
+            '-subj', '/CN=%s/OU=node:1' % name + ''.join('/OU=role:' + role for role in roles),
+            '-CA', 'ca.pem', '-CAkey', 'ca-key.pem', '-addext', 'subjectAltName=IP:10.77.0.254',
+            '-keyout', 'made-key.pem', '-out', 'made.pem', cwd=tls)
+
+
+class Lingering:
+    """An RPC connection that is never quiet for long, so that no time-out ends it."""
+
+    def __init__(self, peer):
+        self.peer, self.ended = peer, threading.Event()
+        check(peer.call(NODE_STATUS)[0] is None)
+        threading.Thread(target=self.run, daemon=True).start()
+
+    def run(self):
+        with suppress(Refused, ssl.SSLError, ConnectionError), self.peer:
+            while not self.ended.wait(0.2):
+                self.peer.call(NODE_STATUS)
+        self.ended.set()
+
+    def is_ended(self, seconds):
+        return self.ended.wait(seconds)
 
 
 ALL = {'token', 'nbd', 'metadata'}

@@ -5,6 +5,7 @@ import contextlib
 import http.client
 import itertools
 import json
+import re
 import shutil
 import socket
 import ssl
@@ -15,12 +16,12 @@ from pathlib import Path
 
 from testkit import node_rpc, s3_client
 from testkit.cinder import Api
-from testkit.cloud import PROGRAM, Report, check, openssl, payload, until
+from testkit.cloud import PROGRAM, Report, check, payload, until
 from testkit.hosts import BASE, ROOM, address, enclose
 from testkit.keystone import Session, keystone
 from testkit.nbd_client import Disk
 from testkit.rack import Rack
-from testkit.replaced_secrets import ALL, NBD, Issued
+from testkit.replaced_secrets import ALL, NBD, Issued, Lingering, make_certificate
 from testkit.rooms import join, new_machine
 
 REPLACE = 'cluster', 'replace-secrets'
@@ -125,9 +126,7 @@ class Copy:
     def __init__(self, machine):
         self.data, self.config = ROOM + '/copy', machine.dir + '/conf'
         tls = shutil.copytree(machine.data + '/tls', self.data + '/tls')
-        openssl('req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-days', '2',
-                '-subj', '/CN=%s/OU=node:1/OU=role:control' % address(1), '-CA', 'ca.pem', '-CAkey', 'ca-key.pem',
-                '-addext', 'subjectAltName=IP:10.77.0.254', '-keyout', 'made-key.pem', '-out', 'made.pem', cwd=tls)
+        make_certificate(tls, address(1), 'control')
 
     def calls(self, machine, cert, node):
         try:
@@ -149,24 +148,6 @@ class Copy:
     def access(self, machine, cert, node):
         """By RPC, as a client of etcd, and as its peer."""
         return [self.calls(machine, cert, node)] + [self.asks_etcd(machine, cert, port) for port in ETCD_PORTS]
-
-
-class Lingering:
-    """A connection of the copy that is never quiet for long, so that no time-out ends it."""
-
-    def __init__(self, copy, machine):
-        self.peer, self.ended = node_rpc.Peer(copy, view(machine), 1, 'made'), threading.Event()
-        check(self.peer.call(node_rpc.NODE_STATUS)[0] is None)
-        threading.Thread(target=self.run, daemon=True).start()
-
-    def run(self):
-        with contextlib.suppress(node_rpc.Refused, ssl.SSLError, ConnectionError), self.peer:
-            while not self.ended.wait(0.5):
-                self.peer.call(node_rpc.NODE_STATUS)
-        self.ended.set()
-
-    def was_ended(self):
-        return self.ended.wait(5)
 
 
 def add_machine(rack, machine, *options):
@@ -200,6 +181,10 @@ def stage_of(machine):
     return json.loads(machine.command(*REPLACE, '--status', '--json').stdout)['stage']
 
 
+def count_breaks(machine, other):
+    return len(re.findall(r'rpc\.lost .*\bnode=%d ' % other.node, machine.log()))
+
+
 def drill(rack):
     a, b, c = rack.machines
     for choice in 'end', 'keep':   # The credential files then carry the CA.
@@ -228,7 +213,8 @@ def drill(rack):
         check('control node' in proxy.command(*REPLACE, status=1).stderr)
         load.take(Issued(view(a), busy, 'new'), both)
     with report.test('the finish survives two more kills', essential=True):
-        lingering = Lingering(copy, b)
+        lingering = Lingering(node_rpc.Peer(copy, view(b), 1, 'made'))
+        breaks = count_breaks(a, b), count_breaks(b, a)
         kill_at(d, 'Renewing', '--finish')
         d.start()
         kill_at(d, 'Ending', '--finish')
@@ -238,8 +224,9 @@ def drill(rack):
         load.stop()
         report.note('%d rounds of requests' % next(load.count))
         check(len(load.objects) > 20 and not load.failures, load.failures[:5])
+        check((count_breaks(a, b), count_breaks(b, a)) == breaks, 'the finish ended a connection between members')
     with report.test('the copy is refused everywhere'):
-        check(lingering.was_ended(), 'its open connection still works')
+        check(lingering.is_ended(5), 'its open connection still works')
         for machine in a, b, d:
             check(copy.access(machine, 'made', 1) == copy.access(machine, 'node', 3) == [False] * 3, machine.node)
         check(not copy.calls(proxy, 'made', 1) and not Path(proxy.data, 'tls/ca-key.pem').exists())
