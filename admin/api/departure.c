@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 
+#include "admin/backup/control/kept_secrets.h"
 #include "admin/json_file.h"
 #include "base/record.h"
 #include "cluster/drives/erase.h"
@@ -191,9 +192,10 @@ bool departure_leaves_authority(const struct cloud *cloud)
  * The credential files stay, since they may have the only copy of the admin's password. */
 WAITS static void erase_secrets(struct cloud *cloud, json_t *report)
 {
-    static const char *const secrets[][2] = {{"tls", "ca-key.pem"},  {"tls", "public-key.pem"}, {".", "etcd"},
-                                             {".", ACME_FILE},       {".", "acme.json"},        {".", "acme"},
-                                             {".", ALERT_COPY_FILE}, {".", "metadata.secret"}};
+    static const char *const secrets[][2] = {
+        {"tls", "ca-key.pem"},  {"tls", "public-key.pem"}, {".", "etcd"},
+        {".", ACME_FILE},       {".", "acme.json"},        {".", "acme"},
+        {".", ALERT_COPY_FILE}, {".", "metadata.secret"},  {".", KEPT_SECRETS_FILE}};
     char folder[ENV_PATH_MAX];
     struct error err = {0};
 

@@ -3,9 +3,12 @@
 
 #include <stdlib.h>
 
+#include "admin/backup/control/kept_secrets.h"
 #include "admin/json_record.h"
 #include "admin/node_ask.h"
 #include "admin/services.h"
+#include "base/bytes.h"
+#include "base/hex.h"
 #include "base/json.h"
 #include "base/log_event.h"
 #include "base/record.h"
@@ -14,8 +17,7 @@
 #include "cluster/members/certificates.h"
 #include "cluster/members/cluster_members.h"
 #include "cluster/version.h"
-
-#define RECORD_KEY "secrets-replacement"
+#include "control/recovery_key.h"
 
 enum { STEP_MS = 15000, HANDOVER_S = 60, RECORD_MAX = 2 * CA_PEM_MAX, LIST_ARENA_MAX = 64 * 1024 * 1024 };
 
@@ -27,11 +29,12 @@ static_assert(sizeof stage_names / sizeof stage_names[0] == SECRETS_DONE + 1, "e
 int secrets_load(struct cloud *cloud, struct replacement *ret, struct error *err)
 {
     *ret = (struct replacement){.stage = SECRETS_DONE, .ca = ""};
-    int rc =
-        json_record_parse(cloud->control, SLICE(RECORD_KEY), RECORD_MAX, &ret->record, &ret->revision, err);
+    int rc = json_record_parse(cloud->control, SLICE(REPLACEMENT_KEY), RECORD_MAX, &ret->record,
+                               &ret->revision, err);
     if (rc || !ret->revision)
         return rc;
     ret->id = (uint32_t)json_number_of(ret->record, "id");
+    put_u32be(ret->master_key, ret->id);
     ret->ca = json_text_of(ret->record, "ca");
     for (ret->stage = SECRETS_ADD; ret->stage <= SECRETS_DONE; ret->stage++)
         if (strcmp(json_text_of(ret->record, "stage"), stage_names[ret->stage]) == 0)
@@ -44,7 +47,7 @@ WAITS static int save_stage(struct cloud *cloud, struct replacement *r, enum sec
                             struct error *err)
 {
     const struct control_compare same = {
-        .kind = CONTROL_IF_MOD_REVISION, .key = SLICE(RECORD_KEY), .revision = r->revision};
+        .kind = CONTROL_IF_MOD_REVISION, .key = SLICE(REPLACEMENT_KEY), .revision = r->revision};
 
     if (json_object_set_new(r->record, "stage", json_string(stage_names[stage])) ||
         json_object_set_new(r->record, "since", json_integer(cloud_wall_s(cloud))))
@@ -91,7 +94,7 @@ struct round {
     json_t *waiting;
     bool incomplete;     /* Something is left to do, also if 'waiting' had no memory for it. */
     bool silence;        /* A member has not answered. */
-    uint32_t to_restart; /* The first node whose etcd member or connections have to. */
+    uint32_t to_restart; /* The first node whose etcd member has to. */
 };
 
 static void wait_for(struct round *round, uint32_t node, const char *why)
@@ -122,8 +125,7 @@ WAITS static void ask_one(struct round *round, uint32_t node, json_t *request)
     json_decref(request);
 }
 
-/* The key is sent to a control node's recorded address. Nobody can fetch it, since the old CA's holder could pose as
- * any caller. */
+/* The key is sent only to a node whose record has the control role. No call fetches it. */
 WAITS static void judge_answer(struct round *round, uint32_t node, uint32_t roles)
 {
     const json_t *answer = json_object_get(round->answers, LOG_NUMBER(node));
@@ -202,6 +204,16 @@ WAITS static int delete_join_tokens(struct cloud *cloud, struct arena *arena, st
     return rc ? cloud_store_error(err, rc) : 0;
 }
 
+/* Lets a restore know, from the drives alone, that an older backup lacks a master key. */
+WAITS static int name_master_key(struct cloud *cloud, const struct replacement *r, struct error *err)
+{
+    char id[2 * CRYPT_KEY_ID_BYTES + 1];
+
+    hex_encode(id, r->master_key, sizeof r->master_key);
+    int rc = control_put(cloud->control, SLICE(REPLACED_MASTER_KEY), slice_str(id), NULL);
+    return rc ? cloud_store_error(err, rc) : 0;
+}
+
 /* --- The call. --- */
 
 static int check_node(const struct cloud *cloud, struct error *err)
@@ -220,15 +232,30 @@ static int check_node(const struct cloud *cloud, struct error *err)
     return 0;
 }
 
+WAITS static int check_recovery_key(struct cloud *cloud, struct error *err)
+{
+    struct recovery_sealer sealer;
+    int rc = recovery_sealer_load(cloud->control, &sealer);
+
+    if (rc == -ENOENT)
+        return error_set(err, -E_CONFLICT,
+                         "the new master key needs a backup, and the cluster has no recovery key; run "
+                         "'ringstack cluster recovery-key create' first");
+    return rc ? cloud_store_error(err, rc) : 0;
+}
+
 /* Enters the first stage. The key is on disk before the record names its CA. */
 WAITS static int begin(struct cloud *cloud, struct replacement *r, struct error *err)
 {
     char *ca = NULL;
+    int rc = check_recovery_key(cloud, err);
 
+    if (rc)
+        return rc;
     if (cloud->services->replacing_secrets)
         return error_set(err, -EAGAIN, "this node is busy with a step");
     cloud->services->replacing_secrets = true;
-    int rc = authority_is_replaceable(cloud->plan) ? authority_make(cloud, &ca, err) : 0;
+    rc = authority_is_replaceable(cloud->plan) ? authority_make(cloud, &ca, err) : 0;
     uint32_t id = r->stage == SECRETS_DONE ? (uint32_t)env_random64(cloud->env) : r->id;
     if (rc == 0 && (json_object_set_new(r->record, "id", json_integer(id)) ||
                     json_object_set_new(r->record, "maker", json_integer(cloud->plan->node_id)) ||
@@ -280,6 +307,8 @@ WAITS static int advance(struct cloud *cloud, struct replacement *r, bool finish
     bool moves = rc == 0 && !round.incomplete && (r->stage != SECRETS_OVERLAP || finish);
     if (moves && (r->stage == SECRETS_ADD || r->stage == SECRETS_DROP))
         rc = delete_join_tokens(cloud, &round.arena, err);
+    if (moves && rc == 0 && r->stage == SECRETS_ADD)
+        rc = name_master_key(cloud, r, err);
     if (moves && rc == 0)
         rc = save_stage(cloud, r, r->stage + 1, err);
     free(key);

@@ -6,6 +6,7 @@
 #define ADMIN_API_SECRETS_H
 
 #include "admin/call.h"
+#include "proxy/object/crypt_keys.h"
 
 enum secrets_stage {
     SECRETS_ADD,
@@ -22,7 +23,8 @@ struct replacement {
     uint64_t revision;
     enum secrets_stage stage;
     uint32_t id;
-    const char *ca; /* The new CA's certificate, in the record. "": the CA stays. */
+    uint8_t master_key[CRYPT_KEY_ID_BYTES]; /* The ID of the new one. */
+    const char *ca;                         /* The new CA's certificate, in the record. "": the CA stays. */
 };
 
 /* --- secrets.c: the node where the command runs. --- */

@@ -3,6 +3,8 @@
  * Any proxy can make this call. So the stage and the CA come from the control store, where only control nodes write them. */
 #include "admin/api/secrets.h"
 
+#include "admin/backup/control/control_backups.h"
+#include "admin/backup/control/kept_secrets.h"
 #include "admin/services.h"
 #include "admin/shared_secret.h"
 #include "base/attention.h"
@@ -11,7 +13,7 @@
 #include "cluster/members/authority.h"
 #include "compute/network/claim_secret.h"
 #include "identity/key_change.h"
-#include "proxy/object/crypt_keys.h"
+#include "proxy/object/crypt_keys_change.h"
 
 enum { LOOK_MS = 60 * 1000, STAGE_MAX_S = 3600, OVERLAP_MAX_S = 7 * 24 * 3600 };
 
@@ -67,7 +69,10 @@ WAITS static int use_new_secrets(struct cloud *cloud, const struct replacement *
         rc = change_shared(cloud, r, SHARED_SIGN_WITH_NEW);
     if (rc == 0 && services->neutron)
         rc = claim_secret_replace(neutron_mirror(services->neutron), r->revision);
-    return rc ? rc : crypt_keys_renew(services->object_keys, r->revision, err);
+    /* The drives may be all that is left for a restore, so they get the master key before it encrypts anything. */
+    if (rc == 0)
+        rc = control_backup_ensure(cloud, r->revision, err);
+    return rc ? rc : crypt_keys_use(services->object_keys, r->master_key);
 }
 
 WAITS static int change_store(struct cloud *cloud, const struct replacement *r, struct error *err)
@@ -80,6 +85,8 @@ WAITS static int change_store(struct cloud *cloud, const struct replacement *r, 
     switch (r->stage) {
     case SECRETS_ADD:
         rc = key_change_add(identity, r->id);
+        if (rc == 0)
+            rc = crypt_keys_add(cloud->services->object_keys, r->master_key);
         return rc ? rc : change_shared(cloud, r, SHARED_ACCEPT_NEW);
     case SECRETS_USE:
         return use_new_secrets(cloud, r, err);
@@ -119,11 +126,13 @@ WAITS static int change_node(struct cloud *cloud, const struct replacement *r, c
     struct services *services = cloud->services;
     int rc = r->ca[0] ? change_authority(cloud, r, request, err) : 0;
 
+    if (rc == 0)
+        rc = kept_secrets_save(cloud, err);
     if (rc || !cloud->plan->proxy)
         return rc;
     rc = key_change_await(services->identity);
     if (rc == 0)
-        rc = crypt_keys_renew(services->object_keys, 0, err);
+        rc = crypt_keys_refresh(services->object_keys);
     return rc ? rc : services->reload_secrets(cloud, err);
 }
 

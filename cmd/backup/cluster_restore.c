@@ -242,9 +242,10 @@ int cluster_run_restore(int argc, char **argv)
     struct cli_option options[] = {
         {"recovery-key", CLI_STRING, "FILE", "a file with the recovery key, for an automatic backup; '-' is standard input", &given.key_file, 0, 0},
         {"list", CLI_BOOL, NULL, "only list the automatic backups on this machine's drives, or at the target", &r.list, 0, 0},
-        {"drive", CLI_LIST, "PATH", "another directory with a control-copy or backups; may be repeated", &drives, 0, 0},
+        {"drive", CLI_LIST, "PATH", "another directory with a control-copy, control-secrets or backups; may be repeated", &drives, 0, 0},
         {"import", CLI_BOOL, NULL, "the backup is of a lost cluster: take its users, keys and records, and keep this cluster's machines and rings", &r.import, 0, 0},
         {"reset-admin", CLI_BOOL, NULL, "give the user admin the password in this cluster's openrc file", &r.reset_admin, 0, 0},
+        {"lose-newer-keys", CLI_BOOL, NULL, "restore although a newer master key cannot be found; the data that it encrypts becomes unreadable", &r.lose_keys, 0, 0},
         STORE_OPTIONS(r),
         TARGET_CLI_OPTIONS(given.target),
         AS_OF_CLI_OPTION(given),

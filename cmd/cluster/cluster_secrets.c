@@ -56,7 +56,6 @@ static void print_overlap(const json_t *answer)
     puts("  - Let clients log in again, and renew their temporary S3 credentials. Older ones will end.\n"
          "  - Reconnect outside NBD clients with the name that their attachment shows now.\n"
          "  - Give outside metadata proxies the new metadata.secret.\n"
-         "  - Back up the new master key: ringstack cluster backups --now\n"
          "Then run: ringstack cluster replace-secrets --finish");
 }
 

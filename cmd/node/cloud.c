@@ -46,6 +46,7 @@
 #include "admin/api/cluster_join.h"
 #include "admin/backup/recover/backups_api.h"
 #include "admin/backup/control/control_backups.h"
+#include "admin/backup/control/kept_secrets.h"
 #include "cluster/drives/drives.h"
 #include "cluster/members/gateway.h"
 #include "admin/handlers.h"
@@ -490,6 +491,8 @@ WAITS static int serve(struct cloud *cloud, struct error *err)
     if (cloud->plan->compute && !cloud->plan->proxy && (rc = cloud_hypervisor_start(cloud, err)) != 0)
         return rc;
     rc = control_backups_start(cloud);
+    if (rc == 0)
+        rc = kept_secrets_follow(cloud);
     if (rc == 0)
         rc = history_start(cloud);
     if (rc == 0)

@@ -7,6 +7,7 @@
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/loops.h"
+#include "proxy/object/crypt_keys_change.h"
 
 enum { KEY_ARENA_MAX = 64 * 1024, OPEN_ATTEMPTS_MAX = 4 };
 #define PREFIX "object/master-keys/"
@@ -180,12 +181,33 @@ int crypt_keys_rotate(struct crypt_keys *keys, struct error *err)
     return 0;
 }
 
-int crypt_keys_renew(struct crypt_keys *keys, uint64_t since, struct error *err)
+int crypt_keys_add(struct crypt_keys *keys, const uint8_t id[CRYPT_KEY_ID_BYTES])
+{
+    char                   text[sizeof PREFIX + 2 * CRYPT_KEY_ID_BYTES];
+    struct crypt_key       key;
+    struct control_compare missing = { .kind = CONTROL_IF_MISSING, .key = path_of(id, text) };
+    struct control_op      put = { .kind = CONTROL_PUT, .key = missing.key, .value = slice_of(key.bytes, sizeof key.bytes) };
+
+    env_random(keys->env, key.bytes, sizeof key.bytes);
+    int rc = control_txn(keys->control, &missing, 1, &put, 1, NULL, NULL);
+    crypt_wipe(&key);
+    return rc == -E_CONDITION ? 0 : rc;
+}
+
+int crypt_keys_use(struct crypt_keys *keys, const uint8_t id[CRYPT_KEY_ID_BYTES])
+{
+    struct slice name = slice_of(id, CRYPT_KEY_ID_BYTES);
+    uint32_t     at = 0;
+    int          rc = key_load(keys, name, &at);
+
+    if (rc == 0)
+        rc = crypt_keys_refresh(keys);
+    return rc || keys->current == at ? rc : control_put(keys->control, SLICE(PREFIX "current"), name, NULL);
+}
+
+int crypt_keys_refresh(struct crypt_keys *keys)
 {
     uint64_t revision;
-    int      rc = current_load(keys, &revision);
 
-    if (rc)
-        return error_set(err, rc, "the master keys can't be read: %s", error_text(rc));
-    return revision > since ? 0 : crypt_keys_rotate(keys, err);
+    return current_load(keys, &revision);
 }

@@ -23,7 +23,5 @@ void crypt_keys_current(const struct crypt_keys *keys, uint8_t ret_id[CRYPT_KEY_
 WAITS int crypt_keys_find(struct crypt_keys *keys, struct slice id, struct crypt_key *ret_key);
 /* A new current key; objects keep theirs. -E_LIMIT past CRYPT_KEYS_MAX. */
 WAITS int crypt_keys_rotate(struct crypt_keys *keys, struct error *err);
-/* Takes the store's current key, and rotates unless that was made after revision 'since'. */
-WAITS int crypt_keys_renew(struct crypt_keys *keys, uint64_t since, struct error *err);
 
 #endif

@@ -246,6 +246,19 @@ WAITS static int back_up(struct cloud *cloud, const char *destination, bool forc
     return update_status(cloud, destination, &renewal.claim, s);
 }
 
+int control_backup_ensure(struct cloud *cloud, uint64_t revision, struct error *err)
+{
+    struct status s;
+    int rc = read_status(cloud, DRIVES, &s);
+
+    if (rc == 0 && (uint64_t)s.revision < revision && (rc = back_up(cloud, DRIVES, true)) == 0)
+        rc = read_status(cloud, DRIVES, &s);
+    if (rc == 0 && (uint64_t)s.revision >= revision)
+        return 0;
+    return error_set(err, rc ? rc : -EAGAIN, "the control store has to be backed up to the drives: %.150s",
+                     rc ? error_text(rc) : s.failure.text);
+}
+
 int control_backup_time(struct cloud *cloud, const char *target, int64_t *ret_s)
 {
     char destination[NAME_BYTES];

@@ -23,6 +23,9 @@ void control_backups_metrics(struct cloud *cloud, const json_t *status, struct t
 /* When the last backup that the target has stored began; 0: there is none. */
 WAITS int control_backup_time(struct cloud *cloud, const char *target, int64_t *ret_s);
 
+/* On a proxy: makes a backup on the drives, unless one has that revision already. */
+WAITS int control_backup_ensure(struct cloud *cloud, uint64_t revision, struct error *err);
+
 /* Of the last change that starts a backup within minutes. 0: it is not known yet. */
 uint64_t control_backups_needed_revision(const struct cloud *cloud);
 

@@ -27,7 +27,6 @@ const struct recent_kind recent_kinds[] = {
     {"identity/iam/", "iam-entity", true},
     {"identity/project/", "project", true},
     {"kms/", "kms-key", true},
-    {"object/master-keys/", "master-key", true},
     {"barbican/secret/", "secret", true},
     {"cinder/volume/", "volume", false},
     {"cinder/snapshot/", "snapshot", false},

@@ -18,7 +18,7 @@ struct restore {
     const struct recovery_key *key;       /* NULL: none was given. */
     const struct target_settings *target; /* NULL: the backups are on this machine's drives. */
     struct control_etcd etcd;
-    bool replace, list, import, reset_admin;
+    bool replace, list, import, reset_admin, lose_keys;
     bool recover, rehearsal; /* `cluster recover`: an import into a running cluster, whose data follows. */
     char **adopted;          /* `inspect --adopt`: these drives stand in for a backup. */
     int adopted_count;
@@ -57,7 +57,12 @@ const char *restore_time_text(uint64_t time_us, char ret[RESTORE_TIME_MAX]);
 /* restore_records.c: gives 'records' the newest layout and the findings that need no running cloud. */
 WAITS int restore_prepare(struct restore *r);
 
-/* restore_wanted.c: the part of that which only a recovery has. */
+/* restore_secrets.c: the part of that which keeps newer master keys and replaced secrets. The first is called on the
+ * backup's own records. The second gets its result, after the records have the newest layout. */
+struct slice restore_replaced_key(const struct restore *r);
+WAITS int restore_keep_secrets(struct restore *r, struct slice key_of_backup, struct keyset *findings);
+
+/* restore_wanted.c: the part of restore_prepare() which only a recovery has. */
 int restore_want_data(struct restore *r);
 
 /* restore_losses.c: before that, takes up what an earlier recovery of these records did not bring back. Its findings go to

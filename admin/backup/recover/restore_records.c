@@ -571,9 +571,13 @@ int restore_prepare(struct restore *r)
     if (rc)
         return rc;
     r->restored = r->records.summary;
+    struct slice replaced_key = restore_replaced_key(r);
     if (r->recover) /* The running cluster keeps its own layout. */
         delete_all(&r->records, KEY_OF_MACHINES);
     else if ((rc = r->import ? keep_own_layout(r) : keep_newest_layout(r)) != 0)
+        return rc;
+    bool same_drives = !r->recover && !r->import && !r->adopted_count;
+    if (same_drives && (rc = restore_keep_secrets(r, replaced_key, &e.findings)) != 0)
         return rc;
     /* A copy beside the real cloud must not speak for it: the copy's heartbeat would hide an outage. */
     if (r->recover ? r->rehearsal : r->import)

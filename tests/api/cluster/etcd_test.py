@@ -8,9 +8,11 @@ import shutil
 import signal
 import subprocess
 import urllib.request
+from pathlib import Path
 
 from testkit.cloud import PROGRAM, Nodes, Report, check, free_base, md5, payload
 from testkit.keystone import Session, keystone, password_auth
+from testkit.members import Machine, run
 
 
 class Etcd:
@@ -45,6 +47,21 @@ def make_user(base, token, name):
         return json.load(answer)['user']['id']
 
 
+def replace_secrets(top, etcd):
+    machine = Machine(top, 'formed')
+    machine.init('--etcd', etcd.clients[0], '--etcd-root', '/formed/', '--policies', 'replicated-1')
+    files = [Path(machine.data, name) for name in ('tls/ca.pem', 'metadata.secret')]
+    try:
+        machine.process.start()
+        before = [file.read_text() for file in files]
+        run('replace-secrets', '--data', machine.data)
+        check('the CA' in run('replace-secrets', '--finish', '--data', machine.data).split('Not replaced')[1])
+        check([file.read_text() == text for file, text in zip(files, before)] == [True, False])
+        check(Path(machine.data, 'control-secrets').exists())
+    finally:
+        machine.process.kill()
+
+
 def main():
     report = Report()
     if not shutil.which('etcd'):
@@ -75,6 +92,10 @@ def main():
             with report.test('etcd__status_names_it'):
                 status = json.loads(subprocess.run([PROGRAM, 'cluster', 'status', '--json', '--data', nodes.dir + '/node2'], capture_output=True, check=True).stdout)
                 check(status['control']['kind'] == 'etcd' and status['control']['up'], status['control'])
+            with report.test('etcd__secrets_of_a_static_configuration_stay'):
+                check('static configuration' in run('replace-secrets', '--data', nodes.dir + '/node1', status=1))
+            with report.test('etcd__secrets_of_a_formed_cluster_are_replaced'):
+                replace_secrets(nodes.dir, etcd[0])
             with report.test('etcd__everything_is_there_after_a_restart'):
                 for p in nodes.processes.values():
                     p.kill()

@@ -3,6 +3,8 @@
 import contextlib
 import http.client
 import json
+import re
+import shutil
 import ssl
 import subprocess
 import tempfile
@@ -17,12 +19,13 @@ from testkit.control_records import control_records
 from testkit.directory import BASE, PASSWORD as READER_PASSWORD, READER, Directory, person
 from testkit.keystone import Session, keystone, password_auth
 from testkit.members import Machine, run
-from testkit.node_rpc import Peer, fields
+from testkit.node_rpc import Peer, field, fields
 from testkit.openid import Provider, login_command
-from testkit.replaced_secrets import ALL, Issued
+from testkit.replaced_secrets import ALL, Issued, Lingering, make_certificate
 
 REPLACED = ('identity/keys', 'identity/credential_keys', 'cloud/nbd-secret', 'cloud/metadata-secret',
             'neutron/claim/secret', 'object/master-keys/current')
+COMPUTE = 8
 report = Report()
 
 
@@ -74,6 +77,8 @@ def prepare(cloud, provider, ldap):
                          '--bind-password-file', '-', '--ca-file', ldap.ca, secret=READER_PASSWORD)
     check(done.returncode == 0, done.stderr)
     volume = Api(cloud).volume()['id']
+    run('backup', cloud.dir + '/before', '--data', cloud.data)
+    make_certificate(shutil.copytree(cloud.data + '/tls', cloud.dir + '/copy/tls'), 'copy', 'control', 'compute')
     return types.SimpleNamespace(s3=s3, volume=volume, old=Issued(cloud, volume, 'old'), ca=cas(cloud),
                                  records=control_records(cloud))
 
@@ -96,11 +101,38 @@ def backdate(cloud, days):
         check(peer.put('secrets-replacement', json.dumps(record | {'since': record['since'] - days * 86400})) is None)
 
 
+def open_stream(cloud, copy):
+    """A proxy takes streams only from compute hosts, so the node's record has that role for a moment."""
+    with Peer(cloud, cloud) as peer:
+        record = peer.range('cluster/node/1')[1]['cluster/node/1']
+        check(peer.put('cluster/node/1', record + field(3, fields(record)[3][0] | COMPUTE)) is None)
+        streams = []
+
+        def opens():
+            streams.append(Peer(copy, cloud, 1, 'made', stream=b's' * 16))
+            return streams[-1].socket.recv(8) == b'NBDMAGIC'
+        until('no stream opens', opens, 30)
+        check(peer.put('cluster/node/1', record) is None)
+    return streams[-1]
+
+
+def restore(cloud, name, *options):
+    cloud.process.stop()
+    said = run('restore', cloud.dir + '/' + name, '--replace', '--data', cloud.data, *options)
+    cloud.process.start()
+    return [line.split()[:2] for line in said.splitlines()]
+
+
 def test_replacement(cloud, held):
     with report.test('--finish and --status begin nothing'):
         check('without --finish first' in replace(cloud, '--finish', status=1))
         check('No replacement' in replace(cloud, '--status'))
         check('cannot be combined' in replace(cloud, '--status', '--finish', status=2))
+    with report.test('a cluster without a recovery key is refused'), Peer(cloud, cloud) as peer:
+        sealer = peer.range('recovery-key')[1]['recovery-key']
+        check(peer.delete('recovery-key') is None)
+        check('recovery-key create' in replace(cloud, status=1) and cas(cloud) == held.ca)
+        check(peer.put('recovery-key', sealer) is None)
     with report.test('old and new secrets are both valid until the finish, also after a kill', essential=True):
         check('both valid' in replace(cloud))
         new = Issued(cloud, held.volume, 'new')
@@ -123,6 +155,9 @@ def test_replacement(cloud, held):
         replace(cloud)
         until('health does not warn', lambda: warns(cloud), 30)
     with report.test('the finish ends the old secrets, and says which stay', essential=True):
+        copy = types.SimpleNamespace(data=cloud.dir + '/copy')
+        stream = open_stream(cloud, copy)
+        calls, own = Lingering(Peer(copy, cloud, 1, 'made')), Lingering(Peer(cloud, cloud, successor=1))
         replaced, kept = replace(cloud, '--finish').split('Not replaced')
         check('the CA' in replaced and 'recovery key' in kept)
         check(cas(cloud) == both.replace(held.ca, '') and verifies(cloud, both) and not verifies(cloud, held.ca))
@@ -133,6 +168,10 @@ def test_replacement(cloud, held):
         check([key for key in REPLACED if records[key] == held.records[key]] == [])
         check(not set(key_ids(records, 'keys')) & set(key_ids(held.records, 'keys')))
         check(sealing_ids(records) == {key_ids(records, 'credential_keys')[-1]} != sealing_ids(held.records))
+    with report.test('the finish ends the calls and streams that were opened with the old CA\'s key'):
+        check(calls.is_ended(2) and stream.is_ended(2))
+    with report.test('the finish ends no connection of a member'):
+        check(not own.is_ended(0.5))
     with report.test('a repeated finish begins nothing'):
         replace(cloud, '--finish')
         check(new.accepted() == ALL)
@@ -145,14 +184,19 @@ def test_replacement(cloud, held):
         check_data(cloud, held, 'old', 'new')
     with report.test('a backup from the middle of a replacement opens, and brings back no CA'):
         latest = cas(cloud)
-        cloud.process.stop()
-        run('restore', cloud.dir + '/midway', '--replace', '--data', cloud.data)
-        cloud.process.start()
+        restore(cloud, 'midway')
         check_data(cloud, held, 'old', 'new')
         check('No replacement' in replace(cloud, '--status') and cas(cloud) == latest)
         replace(cloud)
         replace(cloud, '--finish')
         check(held.old.accepted() == new.accepted() == set())
+    with report.test('a backup from before keeps the newer master keys, and brings back no replaced secret'):
+        held.s3.put_object(Bucket='kept', Key='last', Body=b'last', ServerSideEncryption='AES256')
+        last, current = Issued(cloud, held.volume, 'last'), control_records(cloud)['object/master-keys/current']
+        said = restore(cloud, 'before')
+        check_data(cloud, held, 'old', 'new', 'last')
+        check(control_records(cloud)['object/master-keys/current'] == current and ['reverted', 'cloud-secrets'] in said)
+        check(held.old.accepted() == set() and last.accepted() >= {'token', 'metadata'})
 
 
 def test_join(node, top):
@@ -164,11 +208,42 @@ def test_join(node, top):
         check('does not belong' in run('join', token, *Machine(top, 'late').options('--roles', 'storage'), status=1))
 
 
-def test_dev():
-    with report.test('dev says that its CA stays'), Cloud() as cloud:
+def test_dev(cloud):
+    s3, kept_file = s3_client.clients(cloud)[0], Path(cloud.data, 'control-secrets')
+
+    def reads():
+        return s3.get_object(Bucket='kept', Key='new')['Body'].read() == b'new'
+
+    def master_keys():
+        return [key for key in control_records(cloud) if re.fullmatch('object/master-keys/[0-9a-f]{32}', key)]
+
+    def lose_files():
+        cloud.process.stop()
+        kept_file.unlink()
+
+    with report.test('dev says that its CA stays', essential=True):
+        run('backup', cloud.dir + '/before', '--data', cloud.data)
         replace(cloud)
         replaced, kept = replace(cloud, '--finish').split('Not replaced')
         check('the CA' in kept and 'the CA' not in replaced)
+        s3.create_bucket(Bucket='kept')
+        s3.put_object(Bucket='kept', Key='new', Body=b'new', ServerSideEncryption='AES256')
+    with report.test('with only the drives left, an older backup gets the master key from the newest'):
+        lose_files()
+        check('--recovery-key' in run('restore', cloud.dir + '/before', '--replace', '--data', cloud.data, status=1))
+        check(not list(Path(cloud.data).glob('*.replaced-*')))
+        restore(cloud, 'before', '--recovery-key', cloud.data + '/recovery-key')
+        check(reads())
+    with report.test('a node gives the store a master key that a restore elsewhere has lost'):
+        until('the file is written again', kept_file.exists, 30)
+        saved = kept_file.read_bytes()
+        lose_files()
+        said = run('restore', cloud.dir + '/before', '--replace', '--lose-newer-keys', '--data', cloud.data)
+        check('master-key' in said)
+        kept_file.write_bytes(saved)
+        cloud.process.start()
+        until('the key is back', lambda: len(master_keys()) == 2)
+        check(reads())
 
 
 def main():
@@ -185,7 +260,8 @@ def main():
         node.process.start()
         test_replacement(node, prepare(node, provider, stack.enter_context(Directory(top))))
         test_join(node, top)
-    test_dev()
+    with Cloud() as cloud:
+        test_dev(cloud)
     report.exit()
 
 
