@@ -49,7 +49,7 @@ def make_user(base, token, name):
 
 def replace_secrets(top, etcd):
     machine = Machine(top, 'formed')
-    machine.init('--etcd', etcd.clients[0], '--etcd-root', '/formed/', '--policies', 'replicated-1')
+    machine.init('--etcd', etcd.clients[0], '--policies', 'replicated-1')
     files = [Path(machine.data, name) for name in ('tls/ca.pem', 'metadata.secret')]
     try:
         machine.process.start()
