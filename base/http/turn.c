@@ -20,7 +20,8 @@ enum { LEDGER_SLOTS = 4096, LEDGER_PROBES = 32, SEATS_MIN = 16 /* Of one loop am
 
 /* Until when what a tenant has done would have taken at its rate. */
 struct paid {
-    int64_t requests, bytes;
+    int64_t          requests, bytes;
+    struct turn_rate rate;   /* Of the last payment. */
 };
 
 /* Only tenants with a rate come here. An entry whose times have passed says nothing, and is free. */
@@ -75,6 +76,15 @@ static struct tenant **place_of(struct turns *turns, struct slice name, int64_t 
     return at;
 }
 
+static void refresh_rate(struct turns *turns, struct tenant *t, int64_t now)
+{
+    if (!turns->rate || t->known_until > now)
+        return;
+    t->rate = turns->rate(turns->ctx, slice_of(t->name, t->size));
+    t->known_until = now + TURN_RATE_KNOWN_MS * NS_PER_MS;
+    turns->seats = t->rate.seats ? t->rate.seats : turns->seats;
+}
+
 static struct tenant *tenant_enter(struct turns *turns, struct slice name, int64_t now)
 {
     name.size = name.size < TURN_TENANT_MAX ? name.size : TURN_TENANT_MAX;
@@ -93,11 +103,7 @@ static struct tenant *tenant_enter(struct turns *turns, struct slice name, int64
         turns->tenants++;
     }
     turns->requests++;
-    if (turns->rate && (*at)->known_until <= now) {
-        (*at)->rate = turns->rate(turns->ctx, name);
-        (*at)->known_until = now + TURN_RATE_KNOWN_MS * NS_PER_MS;
-        turns->seats = (*at)->rate.seats ? (*at)->rate.seats : turns->seats;
-    }
+    refresh_rate(turns, *at, now);
     return *at;
 }
 
@@ -146,8 +152,16 @@ struct turn_ledger *turn_ledger_new(void)
     return ledger;
 }
 
-/* The caller's until paid_close(). */
-static struct paid *paid_open(struct turns *turns, struct tenant *t, int64_t now)
+static bool is_raised(uint32_t from, uint32_t to) { return from && (to == 0 || to > from); }
+
+/* What is still unpaid costs only what it would under the higher rate. */
+static void reprice(int64_t *paid, uint32_t from, uint32_t to, int64_t now)
+{
+    if (*paid > now && is_raised(from, to))
+        *paid = now + (to ? (*paid - now) / to * from : 0);
+}
+
+static struct paid *paid_find(struct turns *turns, struct tenant *t, int64_t now)
 {
     struct turn_ledger *ledger = turns->ledger;
     uint64_t            hash = XXH3_64bits(t->name, t->size), vacant = LEDGER_SLOTS;
@@ -169,10 +183,41 @@ static struct paid *paid_open(struct turns *turns, struct tenant *t, int64_t now
     return &ledger->slot[vacant].paid;
 }
 
+/* The caller's until paid_close(). */
+static struct paid *paid_open(struct turns *turns, struct tenant *t, int64_t now)
+{
+    struct paid *paid = paid_find(turns, t, now);
+
+    reprice(&paid->requests, paid->rate.requests, t->rate.requests, now);
+    reprice(&paid->bytes, paid->rate.mib, t->rate.mib, now);
+    paid->rate = t->rate;
+    return paid;
+}
+
 static void paid_close(struct turns *turns)
 {
     if (turns->ledger)
         pthread_mutex_unlock(&turns->ledger->lock);
+}
+
+/* Sleeps for so long, or until the tenant's rate is raised. Moves '*io_now' on. */
+WAITS static int await_rate(struct turns *turns, struct tenant *t, int64_t wait, int64_t *io_now)
+{
+    const struct turn_rate first = t->rate;
+
+    counter_inc(http_rate_waits);
+    for (int64_t end = *io_now + wait; *io_now < end; ) {
+        int64_t next = t->known_until < end ? t->known_until : end;
+        int     rc = task_sleep(next - *io_now);
+
+        if (rc)
+            return rc;
+        *io_now = next;
+        refresh_rate(turns, t, next);
+        if (is_raised(first.requests, t->rate.requests) || is_raised(first.mib, t->rate.mib))
+            break;
+    }
+    return 0;
 }
 
 /* Waits until the tenant may do one more. */
@@ -194,8 +239,7 @@ WAITS static int heed_rate(struct turns *turns, struct tenant *t, int64_t now)
         counter_inc(http_rate_refused);
         return -E_OVERLOAD;
     }
-    counter_inc(http_rate_waits);
-    return task_sleep(wait);
+    return await_rate(turns, t, wait, &now);
 }
 
 /* Pays for them; returns the debt. */
@@ -352,12 +396,10 @@ void turn_resume(struct turns *turns, struct turn *turn, int64_t now)
 {
     if (!turn->tenant || turn->seated || turn->queued)   /* Queued: by another task of this request. */
         return;
+    refresh_rate(turns, turn->tenant, now);
     int64_t wait = pay_bytes(turns, turn->tenant, 0, now);
-    if (wait) {
-        counter_inc(http_rate_waits);
-        (void)task_sleep(wait < BYTES_WAIT_MS * NS_PER_MS ? wait : BYTES_WAIT_MS * NS_PER_MS);
-        now += wait;
-    }
+    if (wait)
+        (void)await_rate(turns, turn->tenant, wait < BYTES_WAIT_MS * NS_PER_MS ? wait : BYTES_WAIT_MS * NS_PER_MS, &now);
     if (!turn->seated && !turn->queued)
         (void)sit(turns, turn, now + TURN_RESUME_MS * NS_PER_MS);
 }

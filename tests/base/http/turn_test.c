@@ -218,6 +218,43 @@ static void rates__are_kept(struct fixture *f)
     turns_done(&f->turns);
 }
 
+static struct turn_rate stored_rate(void *ctx, struct slice tenant)
+{
+    (void)tenant;
+    return *(struct turn_rate *)ctx;
+}
+
+static void rates__reach_transfers_and_debts(struct fixture *f)
+{
+    struct turn_rate rate = { 0 };
+    struct turn      turn = { 0 };
+    int64_t          began = env_now(f->env), now = began;
+
+    f->turns.seats = 10;
+    f->turns.rate = stored_rate;
+    f->turns.ctx = &rate;
+    assert_int_equal(turn_begin(&f->turns, &turn, SLICE("q"), now), 0);
+    rate = (struct turn_rate) { 100, 1, 0 };   /* A new limit reaches the transfer. */
+    now += NS_PER_S;
+    turn_pause(&f->turns, &turn);
+    turn_resume(&f->turns, &turn, now);
+    turn_bytes(&f->turns, &turn, 100 << 20, now);
+    assert_int_equal(begin_and_end(f, SLICE("q"), 0, now), -E_OVERLOAD);
+
+    rate.mib = 1000;   /* A higher one ends its wait, and the refusals. */
+    turn_pause(&f->turns, &turn);
+    turn_resume(&f->turns, &turn, now);
+    assert_in_range(env_now(f->env) - began, NS_PER_S, 8 * NS_PER_S);
+    now += NS_PER_S;
+    assert_int_equal(begin_and_end(f, SLICE("q"), UINT64_C(100) << 30, now), 0);
+    assert_int_equal(begin_and_end(f, SLICE("q"), 0, now), -E_OVERLOAD);
+
+    rate.mib = 0;   /* So does its removal, while the limit of requests stays. */
+    assert_int_equal(begin_and_end(f, SLICE("q"), 0, now + NS_PER_S), 0);
+    turn_end(&f->turns, &turn);
+    turns_done(&f->turns);
+}
+
 static void tenants__are_forgotten(struct fixture *f)
 {
     int     asked = 0;
@@ -272,6 +309,7 @@ int main(void)
         IN_LOOP(turns__nobody_waits_for_ever),
         IN_LOOP(turns__who_has_more_than_his_share_is_refused),
         IN_LOOP(rates__are_kept),
+        IN_LOOP(rates__reach_transfers_and_debts),
         IN_LOOP(tenants__are_forgotten),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
