@@ -380,7 +380,7 @@ WAITS static int scan_buckets(void *arg)
         return 0;
     int64_t began = env_now(env);
     task_set_job(FLOW_JOB_BACKUP, FLOW_BACKGROUND);
-    protection_merge_catalogs(pr);
+    protection_merge_catalogs(pr, owes_scan(pr));
     protection_log_failure("buckets", pr->mirror.count ? scan(pr) : 0);
     agent_look(pr->series_agent);
     pr->scan_at = env_now(env) + SCAN_S * NS_PER_S + (env_now(env) - began) * SCAN_SHARE;
@@ -435,6 +435,7 @@ int protection_start(struct cloud *cloud, struct error *err)
         return error_set(err, rc, "no memory");
     pr->cloud = cloud;
     pr->merged = json_object();
+    pr->catalogs = json_object();
     pr->listed = json_object();
     pr->quiet = json_object();
     pr->watch = shard_watch_new(cloud->rows);
@@ -479,6 +480,7 @@ void protection_stop(struct cloud *cloud)
     pr->agent = agent_stop(pr->agent);
     kms_set_backups(cloud->services->kms, NULL, NULL);
     json_decref(pr->merged);
+    json_decref(pr->catalogs);
     mirror_unlisten(&pr->mirror, &pr->listener);
     json_decref(pr->listed);
     json_decref(pr->quiet);

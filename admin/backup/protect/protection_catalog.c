@@ -1,5 +1,8 @@
 /* admin/backup/protect/protection_catalog.c - after a restore of the control store, lists the newer backups of buckets again. */
+#include <sys/param.h>
+
 #include "admin/backup/protect/protection_private.h"
+#include "control/index.h"
 #include "proxy/backup/bucket/catalog.h"
 #include "proxy/backup/target/keep_until.h"
 
@@ -73,27 +76,31 @@ static bool add_newer_snapshots(struct protection *pr, void *record, const void 
     return b->id[0];
 }
 
-WAITS static int merge_copy(void *protection, const Rs__ProtectedBucket *copy)
-{
-    int failure = 0;
-    int rc = protection_edit(protection, PROTECTED_BUCKET, copy->id, add_newer_snapshots,
-                             &(struct merge){copy, &failure});
+/* --- Reading the catalog. Only a copy that was read counts as merged, since a listing may lack any. --- */
 
-    return rc ? rc : failure;
-}
+struct reader {
+    struct protection *pr;
+    struct series_job *job; /* NULL: the leader reads. */
+};
 
-WAITS static int merge_own_copy(void *job, const Rs__ProtectedBucket *copy)
-{
-    int failure = 0;
-    int rc = series_job_edit(job, add_newer_snapshots, &(struct merge){copy, &failure});
-
-    return rc ? rc : failure;
-}
-
-static bool needs_merge(struct protection *pr, const char *target)
+static bool is_unmerged(void *reader, const char *series)
 {
     assert(task_loop() == 0);
-    return target_find(pr->cloud->services->targets, target) && !json_object_get(pr->merged, target);
+    return json_object_get(((struct reader *)reader)->pr->merged, series) == NULL;
+}
+
+WAITS static int merge_copy(void *reader, const Rs__ProtectedBucket *copy)
+{
+    const struct reader *r = reader;
+    int failure = 0;
+    const struct merge merge = {copy, &failure};
+    int rc = r->job ? series_job_edit(r->job, add_newer_snapshots, &merge)
+                    : protection_edit(r->pr, PROTECTED_BUCKET, copy->id, add_newer_snapshots, &merge);
+
+    if (rc || failure)
+        return rc ? rc : failure;
+    json_object_set_new(r->pr->merged, copy->id, json_null());
+    return 0;
 }
 
 /* Records that came from a backup of the control store lack the snapshots that were made after that backup. */
@@ -111,34 +118,68 @@ static bool may_be_behind(struct protection *pr)
 
 int protection_merge_series(struct series_job *job, const char *target, struct error *err)
 {
-    struct protection *pr = job->pr;
-    char name[TARGET_NAME_MAX + 1], key[sizeof name + BUCKET_SERIES_TEXT_MAX];
-    const struct bucket_catalog catalog = {pr->cloud->control, pr->cloud->services->targets, name,
-                                           &job->lock};
+    struct targets *targets = job->pr->cloud->services->targets;
+    struct reader reader = {job->pr, job};
+    char name[TARGET_NAME_MAX + 1];
+    const struct bucket_catalog catalog = {job->pr->cloud->control, targets, name, &job->lock};
 
     snprintf(name, sizeof name, "%s", target);
-    snprintf(key, sizeof key, "%s/%s", name, job->lock.name);
-    if (!target_rolled_back_at(pr->cloud->services->targets) || !needs_merge(pr, name) ||
-        json_object_get(pr->merged, key))
+    if (!target_rolled_back_at(targets) || !target_find(targets, name) ||
+        !is_unmerged(&reader, job->lock.name))
         return 0;
-    int rc = bucket_catalog_get(&catalog, job->lock.name, merge_own_copy, job, err);
-    if (rc == 0)
-        json_object_set_new(pr->merged, key, json_null());
+    return bucket_catalog_get(&catalog, job->lock.name, merge_copy, &reader, err);
+}
+
+/* Asks by name for the series that have a record, and that the listing has left out. */
+WAITS static int merge_unlisted(struct reader *reader, const struct bucket_catalog *catalog)
+{
+    json_t *series = json_array();
+    int rc = series ? 0 : -ENOMEM;
+
+    MIRROR_EACH_BY(r, &reader->pr->mirror, PROTECTED_BUCKET, "target", catalog->target) {
+        const Rs__ProtectedBucket *b = PROTECTED_BUCKET_OF(r);
+
+        if (is_unmerged(reader, b->id) && json_array_append_new(series, json_string(b->id)))
+            rc = -ENOMEM;
+    }
+    for (size_t i = 0; rc == 0 && i < json_array_size(series); i++)
+        rc = bucket_catalog_get(catalog, json_string_value(json_array_get(series, i)), merge_copy, reader,
+                                &(struct error){0});
+    json_decref(series);
     return rc;
 }
 
-void protection_merge_catalogs(struct protection *pr)
+/* Only a listing leads to a bucket that was made and deleted after the records' backup. So the listing is repeated
+ * for as long as such a bucket's backups are kept, with pauses that double up to a day. */
+static bool is_listing_due(struct protection *pr, const char *target, bool requested)
+{
+    const struct targets *targets = pr->cloud->services->targets;
+    int64_t listed_at = json_integer_value(json_object_get(pr->catalogs, target));
+    int64_t pause = MIN(llabs(listed_at - target_last_restore(targets)->restored_at), PROTECTION_DAY_US);
+
+    if (listed_at == 0)
+        return true;
+    if (protection_has_expired(targets, 0, pr->cloud->env))
+        return false;
+    return requested || llabs(protection_now_us(pr) - listed_at) >= pause;
+}
+
+void protection_merge_catalogs(struct protection *pr, bool requested)
 {
     struct targets *targets = pr->cloud->services->targets;
+    struct reader reader = {pr, NULL};
     char name[TARGET_NAME_MAX + 1] = "";
     const struct bucket_catalog catalog = {pr->cloud->control, targets, name, NULL};
 
     for (const Rs__Target *target; (target = target_next(targets, name)) != NULL && !task_cancelled();) {
         snprintf(name, sizeof name, "%s", target->name);
-        if (target->bucket[0] == '\0' || !needs_merge(pr, name) || !may_be_behind(pr))
+        if (target->bucket[0] == '\0' || !is_listing_due(pr, name, requested) || !may_be_behind(pr))
             continue;
-        /* After a failure, the next scan tries again. */
-        if (bucket_catalog_each(&catalog, merge_copy, pr, &(struct error){0}) == 0)
-            json_object_set_new(pr->merged, name, json_null());
+        int rc = bucket_catalog_each(&catalog, is_unmerged, merge_copy, &reader, &(struct error){0});
+        if (rc == 0)
+            rc = merge_unlisted(&reader, &catalog);
+        /* Each scan tries again until the first success. Later, a silent target must not hold up every scan. */
+        if (rc == 0 || json_object_get(pr->catalogs, name))
+            json_object_set_new(pr->catalogs, name, json_integer(protection_now_us(pr)));
     }
 }

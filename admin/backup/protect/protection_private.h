@@ -62,7 +62,8 @@ struct protection {
     struct recheck plans_recheck, images_recheck;
     struct mirror_listener listener;
     struct event plans_changed;
-    json_t *merged; /* Keys: the targets, or TARGET/SERIES, whose catalogs this process has merged. */
+    json_t *merged;   /* Keys: the series whose copies in the catalog this process has merged. */
+    json_t *catalogs; /* By target: when this process last listed the catalog, in Unix microseconds. */
     struct shard_watch *watch; /* This and the next three are protection_quiet.c's. */
     json_t *listed;            /* By project: the watch's stamp from before its accounts were listed. */
     json_t *quiet;             /* By series: the stamp from before a read that found nothing to do. */
@@ -151,7 +152,7 @@ int protection_handover_start(struct protection *pr);
 int protection_take_newer(Rs__ProtectedBucket *b, const Rs__ProtectedBucket *newer, uint64_t records_revision,
                           struct arena *arena);
 WAITS int protection_merge_series(struct series_job *job, const char *target, struct error *err);
-WAITS void protection_merge_catalogs(struct protection *pr);
+WAITS void protection_merge_catalogs(struct protection *pr, bool requested); /* By `protect now`. */
 
 /* protection_dates.c */
 bool protection_snapshot_is_being_restored(struct protection *pr, const Rs__BucketSnapshotRef *ref);

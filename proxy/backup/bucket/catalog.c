@@ -76,6 +76,7 @@ int bucket_catalog_delete(const struct bucket_catalog *catalog, const char *seri
 
 struct catalog_walk {
     struct open_catalog catalog;
+    bucket_catalog_wants wants; /* NULL: all. */
     bucket_catalog_visit visit;
     void *ctx;
 };
@@ -85,8 +86,12 @@ WAITS static int visit_copy(void *ctx, const uint8_t id[BUCKET_ID_BYTES], const 
 {
     struct catalog_walk *w = ctx;
     const Rs__ProtectedBucket *record = NULL;
+    char series[BUCKET_SERIES_TEXT_MAX];
 
     (void)entry;
+    hex_encode(series, id, BUCKET_ID_BYTES);
+    if (w->wants && !w->wants(w->ctx, series))
+        return 0;
     arena_reset(&w->catalog.arena);
     int rc = series_get_record(&w->catalog.series, pb_data(slice_of(id, BUCKET_ID_BYTES)),
                                &rs__protected_bucket__descriptor, &w->catalog.arena, &record, err);
@@ -96,10 +101,10 @@ WAITS static int visit_copy(void *ctx, const uint8_t id[BUCKET_ID_BYTES], const 
     return 0;
 }
 
-int bucket_catalog_each(const struct bucket_catalog *catalog, bucket_catalog_visit visit, void *ctx,
-                        struct error *err)
+int bucket_catalog_each(const struct bucket_catalog *catalog, bucket_catalog_wants wants,
+                        bucket_catalog_visit visit, void *ctx, struct error *err)
 {
-    struct catalog_walk w = {.visit = visit, .ctx = ctx};
+    struct catalog_walk w = {.wants = wants, .visit = visit, .ctx = ctx};
     int rc = open_catalog(catalog, &w.catalog, err);
 
     w.catalog.series.rereads = true;

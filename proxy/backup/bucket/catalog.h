@@ -19,10 +19,12 @@ WAITS int bucket_catalog_put(const struct bucket_catalog *catalog, const Rs__Pro
 WAITS int bucket_catalog_delete(const struct bucket_catalog *catalog, const char *series, struct error *err);
 
 typedef WAITS int (*bucket_catalog_visit)(void *ctx, const Rs__ProtectedBucket *record);
-/* Leaves out a copy that is damaged. An error of 'visit' ends the call. */
-WAITS int bucket_catalog_each(const struct bucket_catalog *catalog, bucket_catalog_visit visit, void *ctx,
-                              struct error *err);
-/* The same for the copy of one series, if the target has it. */
+typedef bool (*bucket_catalog_wants)(void *ctx, const char *series);
+/* Reads the wanted copies that one listing shows, which may not be all. Leaves out a copy that is damaged.
+ * An error of 'visit' ends the call. */
+WAITS int bucket_catalog_each(const struct bucket_catalog *catalog, bucket_catalog_wants wants,
+                              bucket_catalog_visit visit, void *ctx, struct error *err);
+/* The same for the copy of one series, if the target has it. It rests on no listing. */
 WAITS int bucket_catalog_get(const struct bucket_catalog *catalog, const char *series,
                              bucket_catalog_visit visit, void *ctx, struct error *err);
 

@@ -55,8 +55,14 @@ with faulty_site(clock, s3) as site:
         written = {name: version.body for name, version in vault.current().items()}
         check(buckets_in_catalog(sample['recovery-key'], sample) == BUCKETS)
         check(buckets_in_catalog(Path(site.key).read_bytes(), written) == BUCKETS)
+    for version in vault.current('bucket-catalog/').values():
+        version.listed = False
     site.restore_store(older)
+    with report.test('while the listing of the catalog is empty, new backups push out no earlier one'):
+        site.run('protect', 'now')
+        check(good[0]['id'] in dates() and good[1]['id'] in dates())
     with report.test('every backup is listed again, with at least its date'):
+        s3.catch_up()
         site.run('protect', 'now', '--detach')
         until_seen('the dates', dates, lambda now: all(now.get(name, '') >= date for name, date in promised.items()))
     with report.test('the newer backups of buckets restore'):
