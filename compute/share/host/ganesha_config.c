@@ -7,10 +7,13 @@
 
 /* A client that is silent for a lease loses its locks. After a move, new opens wait until every client has reclaimed
  * its state, and an idle client comes only when it renews its lease. The grace period outlasts TCP's back-off.
- * Ganesha ends that period only at a multiple of half a lease. Linux asks again after about 10 s, and then after 17. */
+ * Ganesha ends that period only at a multiple of half a lease. Linux asks again after about 10 s, and then after 17.
+ * Ganesha 6 ends if it may not mark itself as an I/O flusher, and the jail withholds that right. Ganesha 4 only warns
+ * of the option that allows this. */
 #define CORE                                                                                                 \
     "NFS_CORE_PARAM { Protocols = 4; Enable_NLM = false; Enable_RQUOTA = false; Enable_UDP = false;\n"       \
-    "    RPC_Ioq_ThrdMax = 64; Enable_NFS_Stats = false; Clustered = false; }\n"                             \
+    "    RPC_Ioq_ThrdMax = 64; Enable_NFS_Stats = false; Clustered = false;\n"                               \
+    "    Allow_Set_Io_Flusher_Fail = true; }\n"                                                              \
     "MDCACHE { Entries_HWMark = 50000; Chunks_HWMark = 2000; }\n"                                            \
     "NFS_KRB5 { Active_krb5 = false; }\n"                                                                    \
     "EXPORT_DEFAULTS { Access_Type = None; }\n"                                                              \
