@@ -485,6 +485,15 @@ static int64_t seconds_of(const ASN1_TIME *time)
     return ASN1_TIME_to_tm(time, &tm) ? timegm(&tm) : 0;
 }
 
+/* Clients look for an address only among the certificate's addresses. X509_check_host() would find it among the names too. */
+static bool covers(X509 *cert, const char *host)
+{
+    enum { NO_ADDRESS = -2 };
+    int found = X509_check_ip_asc(cert, host, 0);
+
+    return (found == NO_ADDRESS ? X509_check_host(cert, host, 0, 0, NULL) : found) == 1;
+}
+
 static bool parse_facts(const unsigned char *der, long size, const char *address, struct ca_facts *ret)
 {
     X509 *cert = d2i_X509(NULL, &der, size);
@@ -492,7 +501,7 @@ static bool parse_facts(const unsigned char *der, long size, const char *address
     if (cert) {
         ret->issued_s = seconds_of(X509_get0_notBefore(cert)) + BACKDATE_S;
         ret->expires_s = seconds_of(X509_get0_notAfter(cert));
-        ret->covers = address && (X509_check_ip_asc(cert, address, 0) == 1 || X509_check_host(cert, address, 0, 0, NULL) == 1);
+        ret->covers = address && covers(cert, address);
     }
     X509_free(cert);
     return good;

@@ -161,7 +161,7 @@ def test_default(stack):
 
         def lose_and_regain(kind, host):
             check(not any('does not cover' in finding['cause'] for finding in findings(node)))
-            renew('DNS:other.example.com')
+            renew('DNS:' + (host if kind == 'IP' else 'other.example.com'))   # No client takes a name for an address.
             with following(node, action_needed='replace tls-cert') as advice:
                 check('does not cover ' + host in advice.found['action_needed']['cause'])
                 renew(f'{kind}:{host}')
