@@ -23,6 +23,7 @@
 #include "cluster/members/certificates.h"
 #include "cluster/members/gateway.h"
 #include "cluster/cluster_ca.h"
+#include "cluster/file_system.h"
 #include "cluster/members/cluster_members.h"
 #include "cluster/member_text.h"
 #include "cluster/ring_file.h"
@@ -33,7 +34,7 @@
 #define PROGRAM "/usr/bin/etcd"
 #define KEPT_NAME "etcd-members"
 enum { LOOK_MS = 1000, ARGUMENTS_MAX = 40, ARGUMENT_MAX = 4096 };
-enum { RESTARTING = -1 };   /* In place of the member's pid. */
+enum { RESTARTING = -1, DROPPED = -2 };   /* In place of the member's pid. */
 enum { TIMER_SLACK_US = 3000 };   /* Go's runtime naps for microseconds around each message, which is half of an idle member's wake-ups. */
 
 void cluster_etcd_url(const char *address, unsigned ports, char ret[CONTROL_ETCD_URL_MAX])
@@ -209,6 +210,8 @@ static void add_arguments(struct launch *l, const char *directory)
         add(l, "--%skey-file=%s/node-key.pem", whose, directory);
         add(l, "--%s-crl-file=%s/refused.pem", peer ? "peer" : "client", directory);
     }
+    /* A machine with several addresses need not connect from its certificate's. The client port has no such check either. */
+    add(l, "--experimental-peer-skip-client-san-verification");
     add(l, "--heartbeat-interval=250");   /* Timers are most of what an idle member costs. */
     add(l, "--backend-batch-interval=2s");   /* Each batch rewrites several pages. A change is durable in the log before that. */
     add(l, "--backend-batch-limit=1000");   /* Each read copies the open batch. */
@@ -488,7 +491,7 @@ WAITS static int tend(void *arg)
     if (!has_seat(cloud->plan) || cloud->etcd->retired)
         return PERIODIC_END;
     snprintf(l.name, sizeof l.name, "--name=node%u", seat.node);
-    if (l.pid == RESTARTING || env_work(cloud->env, WORK_IO, look, &l) != 0 || cloud->stopping || cloud->etcd->retired || l.pid != cloud->etcd->pid)
+    if (l.pid < 0 || env_work(cloud->env, WORK_IO, look, &l) != 0 || cloud->stopping || cloud->etcd->retired || l.pid != cloud->etcd->pid)
         return 0;
     if (!l.runs) {
         log_error("control.etcd_ended", "why=\"it is started again; its log is %s/etcd/log.1\"", seat.data);
@@ -501,14 +504,12 @@ WAITS static int tend(void *arg)
     return 0;
 }
 
-int cluster_etcd_start(struct cloud *cloud, struct error *err)
+WAITS static int start_member(struct cloud *cloud, struct error *err)
 {
     struct etcd_seat seat = seat_of(cloud);
-    char             path[ENV_PATH_MAX + 32], url[CONTROL_ETCD_URL_MAX], *initial = NULL;
+    char             path[ENV_PATH_MAX + 32], *initial = NULL;
     int              rc = 0;
 
-    if (!cloud->plan->etcd_own || !cloud->plan->control)
-        return 0;
     snprintf(path, sizeof path, "%s/etcd/data/member", seat.data);
     if (access(path, F_OK) != 0) {
         initial = malloc(ETCD_LIST_MAX);
@@ -517,7 +518,17 @@ int cluster_etcd_start(struct cloud *cloud, struct error *err)
     if (rc == 0)
         rc = etcd_seat_start(cloud->env, &seat, initial, false, &cloud->etcd->pid, err);
     free(initial);
-    cluster_etcd_url(seat.address, ETCD_CLIENT_PORT, url);
+    return rc;
+}
+
+int cluster_etcd_start(struct cloud *cloud, struct error *err)
+{
+    char url[CONTROL_ETCD_URL_MAX];
+
+    if (!cloud->plan->etcd_own || !cloud->plan->control)
+        return 0;
+    int rc = start_member(cloud, err);
+    cluster_etcd_url(seat_of(cloud).address, ETCD_CLIENT_PORT, url);
     (void)control_etcd_know(cloud->control, url);   /* At a new address no list has it, and it may be the only member. */
     if (rc == 0)
         rc = cluster_defragment_start(cloud);
@@ -533,9 +544,12 @@ int cluster_etcd_move(struct cloud *cloud, bool *io_moved, struct error *err)
 
     if (!cloud->plan->etcd_own || !cloud->plan->control)
         return 0;
+    int rc = cloud->etcd->pid == DROPPED ? start_member(cloud, err) : 0;
+    if (rc)
+        return rc;
     snprintf(name, sizeof name, "node%u", seat.node);
     cluster_etcd_url(seat.address, ETCD_PEER_PORT, url);
-    int rc = control_etcd_members(cloud->control, members, &count);
+    rc = control_etcd_members(cloud->control, members, &count);
     for (uint32_t i = 0; i < count && rc == 0; i++) {
         if (strcmp(members[i].name, name) != 0 || strcmp(members[i].peer, url) == 0)
             continue;
@@ -601,6 +615,34 @@ int cluster_etcd_restart(struct cloud *cloud, struct error *err)
         rc = etcd_seat_start(cloud->env, &seat, NULL, false, &pid, err);
     cloud->etcd->pid = pid;
     return rc;
+}
+
+/* etcd would list a learner as a voter once its address is updated, and never give it a vote. A learner has promised nothing, so it can
+ * begin anew. Its files go first: a start without them removes the member too. */
+int cluster_etcd_drop_learner(struct cloud *cloud, const char *former_address, struct error *err)
+{
+    struct control_etcd_member former;
+    char                       name[CONTROL_ETCD_NAME_MAX], path[ENV_PATH_MAX + 32];
+    uint32_t                   voters;
+
+    if (!cloud->plan->etcd_own || !cloud->plan->control)
+        return 0;
+    snprintf(name, sizeof name, "node%u", cloud->plan->node_id);
+    snprintf(path, sizeof path, "%s/etcd/data", cloud->plan->data);
+    int rc = find_member(cloud, former_address, &former, &voters);
+    if (rc == -ENOENT || (rc == 0 && (!former.learner || (former.name[0] && strcmp(former.name, name) != 0))))
+        return 0;
+    if (rc == 0) {
+        pid_t pid = cloud->etcd->pid;
+
+        cloud->etcd->pid = DROPPED;
+        rc = end_member(cloud, pid);
+    }
+    if (rc == 0 && file_system_remove_tree(path) != 0 && errno != ENOENT)
+        return error_set(err, -errno, "cannot remove %.150s: %s", path, error_text(errno));
+    if (rc == 0)
+        rc = control_etcd_remove(cloud->control, former.id);
+    return rc ? error_set(err, rc, "etcd: %s", error_text(rc)) : 0;
 }
 
 /* --- Others. --- */

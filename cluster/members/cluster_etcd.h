@@ -24,6 +24,8 @@ WAITS void cluster_etcd_stop(struct cloud *cloud);                        /* Aft
 int        cluster_etcd_renew(struct cloud *cloud, struct error *err);    /* This node has a new certificate. */
 WAITS int  cluster_etcd_restart(struct cloud *cloud, struct error *err);  /* So that its member reads tls/ca.pem. It may not serve yet. */
 WAITS void cluster_etcd_follow(struct cloud *cloud);                      /* The nodes' records changed. */
+/* Before the node's record gets a new address: removes its member if that has no vote yet. cluster_etcd_move() then starts a new one. */
+WAITS int  cluster_etcd_drop_learner(struct cloud *cloud, const char *former_address, struct error *err);
 /* Tells the other members where this node's member is, if they have another address, and then sets '*io_moved'. With that set, it
  * fails until the member serves. */
 WAITS int  cluster_etcd_move(struct cloud *cloud, bool *io_moved, struct error *err);

@@ -1,6 +1,7 @@
 /* cluster/members/node_address.c - see node_address.h. */
 #include "cluster/members/node_address.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/log_event.h"
@@ -96,10 +97,13 @@ int node_address_change(const struct cloud *cloud, Rs__ClusterNode *record, char
 }
 
 /* The record comes first: whoever signs the certificate may still refuse the address. */
-WAITS static int try_settle(struct cloud *cloud, bool *io_certified, bool *io_moved, struct error *err)
+WAITS static int try_settle(struct cloud *cloud, const char *former, bool *io_certified, bool *io_moved,
+                            struct error *err)
 {
-    int rc = *io_certified ? 0 : certificates_move(cloud, err);
+    int rc = *io_certified || !former[0] ? 0 : cluster_etcd_drop_learner(cloud, former, err);
 
+    if (rc == 0 && !*io_certified)
+        rc = certificates_move(cloud, err);
     *io_certified = rc == 0;
     return rc ? rc : cluster_etcd_move(cloud, io_moved, err);
 }
@@ -109,6 +113,7 @@ int node_address_settle(struct cloud *cloud, struct error *err)
     const struct cloud_plan *plan = cloud->plan;
     const Rs__ClusterNode *record = access_record(cloud, plan->node_id);
     const char *address = cloud_node_address(plan, plan->node_id);
+    char former[TOKEN_ADDRESS_MAX];
     struct error why = {0};
 
     if (!record || !cloud->tcp || !plan->rpc_cert)
@@ -120,8 +125,9 @@ int node_address_settle(struct cloud *cloud, struct error *err)
                          "%s; run 'ringstack cluster set-node-address' with another address, or with %s",
                          why.text, record->address);
     bool certified = !moved && certificates_fit_etcd(cloud);
+    snprintf(former, sizeof former, "%s", moved ? record->address : "");
     int64_t deadline = cloud_deadline(cloud, SETTLE_MS);
-    while ((rc = try_settle(cloud, &certified, &moved, &why)) != 0) {
+    while ((rc = try_settle(cloud, former, &certified, &moved, &why)) != 0) {
         if (env_now(cloud->env) >= deadline || task_sleep(AGAIN_MS * NS_PER_MS) != 0)
             return error_set(err, rc, "cannot change the address to %s: %s", address, why.text);
         log_info("cloud.waiting", "for=new-address address=%s why=\"%s\"", address, why.text);

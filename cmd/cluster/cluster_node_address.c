@@ -7,6 +7,7 @@
 
 #include "admin/cloud_host.h"
 #include "base/config.h"
+#include "base/ports.h"
 #include "cluster/member_text.h"
 #include "cluster/members/cluster_etcd.h"
 #include "cmd/cluster/node_conf.h"
@@ -18,7 +19,7 @@ enum { HOST_KEYS = sizeof host_keys / sizeof host_keys[0], TYPED_MAX = 2 * TOKEN
 
 struct move {
     const char *config, *data, *old;
-    uint64_t node;
+    uint64_t node, port_base;
     char address[TYPED_MAX], host[TOKEN_ADDRESS_MAX], old_host[TOKEN_ADDRESS_MAX];
     char join_listen[TYPED_MAX]; /* "": it stays. */
     bool follows[HOST_KEYS];
@@ -32,6 +33,7 @@ static int read_config(struct move *m, struct config *config, struct error *err)
     char name[24];
 
     if (config_u64(self, "node", 0, 1, UINT32_MAX, &m->node, err) ||
+        config_u64(self, "port-base", 0, 0, UINT16_MAX, &m->port_base, err) ||
         config_path(self, "data", NULL, &data, err) ||
         config_string(config_find(config, "cluster", ""), "members", "", &members, err))
         return -E_SYNTAX;
@@ -48,6 +50,30 @@ static int read_config(struct move *m, struct config *config, struct error *err)
     return 0;
 }
 
+static unsigned long port_of(const char *address)
+{
+    return strtoul(strrchr(address, ':') + 1, NULL, 10);
+}
+
+/* Every service counts, since the node may get another role. */
+static int check_port(const struct move *m, struct error *err)
+{
+    unsigned long first = port_of(m->address), last = first + ETCD_PEER_PORT;
+
+    if (first == port_of(m->old))
+        return 0;
+    for (unsigned rank = 0; rank < RANKS; rank++) {
+        unsigned port = service_port_at((unsigned)m->port_base, rank);
+
+        if (port >= first && port <= last)
+            return error_set(err, -EADDRINUSE,
+                             "the node would need the ports %lu to %lu, and %u is its port for %s; choose "
+                             "another port",
+                             first, last, port, service_ports[rank].title);
+    }
+    return 0;
+}
+
 static int read_address(struct move *m, const char *typed, struct error *err)
 {
     const char *port = strrchr(m->old, ':');
@@ -57,8 +83,7 @@ static int read_address(struct move *m, const char *typed, struct error *err)
         snprintf(m->address, sizeof m->address, "[%s]%s", typed, port);
     else
         snprintf(m->address, sizeof m->address, "%s%s", typed, member_address_good(typed) ? "" : port);
-    if (!member_address_good(m->address) ||
-        strtoul(strrchr(m->address, ':') + 1, NULL, 10) > UINT16_MAX - ETCD_PEER_PORT)
+    if (!member_address_good(m->address) || port_of(m->address) > UINT16_MAX - ETCD_PEER_PORT)
         return error_set(err, -E_SYNTAX, "'%.70s' is not HOST or HOST:PORT with a port up to %d", typed,
                          UINT16_MAX - ETCD_PEER_PORT);
     member_host(m->address, m->host);
@@ -155,6 +180,8 @@ static int change_address(struct move *m, struct config *config, const char *typ
 
     if (rc == 0)
         rc = read_address(m, typed, err);
+    if (rc == 0)
+        rc = check_port(m, err);
     if (rc == 0)
         rc = ask_node(m, err);
     if (rc)

@@ -94,7 +94,8 @@ def test_refusals(a, b):
     finally:
         interface(b, 'del', a.address)
     for address, why in [('10.77.0.77', 'no interface'), ('0.0.0.0', 'not the address'), ('127.0.0.1', 'loopback'),
-                         (b.address + ':65535', 'not HOST'), (b.address + ':x', 'not HOST'), ('', 'not HOST')]:
+                         (b.address + ':65535', 'not HOST'), (b.address + ':x', 'not HOST'), ('', 'not HOST'),
+                         (f'{b.address}:{BASE + 12}', 'port for metrics'), (f'{b.address}:{BASE - 3}', 'Keystone')]:
         check(why in set_address(b, address, 1).stderr)
     check(read(b.dir + '/conf') == before)
 
@@ -123,6 +124,31 @@ def test_all_at_once(rack, a, b):
     os.unlink(b.data + '/control-nodes')
     b.start()
     all_follow(rack)
+
+
+def test_old_address_stays(rack, c):
+    """The machine then connects from the old address, which the new certificate lacks."""
+    old, c.address = c.address, '10.77.0.123'
+    interface(c, 'add', c.address)
+    set_address(c, c.address)
+    c.stop()
+    c.start()
+    all_follow(rack)
+    c.stop()
+    for verb, address in ('del', c.address), ('del', old), ('add', c.address):
+        interface(c, verb, address)
+    c.start()
+
+
+def test_learner(witness):
+    """The last case shows that the vote counts."""
+    start = witness.launch()
+    until('its member has files', lambda: os.path.exists(witness.data + '/etcd/data/member/wal'), 30, pause=0.01)
+    witness.kill()
+    start.exception(10)
+    check('and a vote' not in witness.log())
+    move(witness, 114)
+    await_vote(witness)
 
 
 def test_edited_by_hand(rack, a, c):
@@ -174,9 +200,11 @@ def main():
         with report.test('a control node before its first start', essential=True):
             move(c, 113)
             await_vote(c)
+        with report.test('a control node of two, whose old address stays', essential=True):
+            test_old_address_stays(rack, c)
         witness = join(rack, 1, '--witness')
-        witness.start()
-        await_vote(witness)
+        with report.test('a member of etcd that has no vote yet', essential=True):
+            test_learner(witness)
         with report.test('the witness has no zone to change'):
             check('is the witness' in a.command('cluster', 'set-zone', 2, 4, status=1).stderr)
         with report.test('a control node of three whose node.conf was edited', essential=True):
