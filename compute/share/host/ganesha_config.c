@@ -8,8 +8,8 @@
 /* A client that is silent for a lease loses its locks. After a move, new opens wait until every client has reclaimed
  * its state, and an idle client comes only when it renews its lease. The grace period outlasts TCP's back-off.
  * Ganesha ends that period only at a multiple of half a lease. Linux asks again after about 10 s, and then after 17.
- * Ganesha 6 ends if it may not mark itself as an I/O flusher, and the jail withholds that right. Ganesha 4 only warns
- * of the option that allows this. */
+ * Ganesha 6 ends if it may not mark itself as an I/O flusher, and the jail withholds that right. It also keeps a
+ * silent client for a day, so that a move would wait for that client. Ganesha 4 only warns of these two options. */
 #define CORE                                                                                                 \
     "NFS_CORE_PARAM { Protocols = 4; Enable_NLM = false; Enable_RQUOTA = false; Enable_UDP = false;\n"       \
     "    RPC_Ioq_ThrdMax = 64; Enable_NFS_Stats = false; Clustered = false;\n"                               \
@@ -19,6 +19,7 @@
     "EXPORT_DEFAULTS { Access_Type = None; }\n"                                                              \
     "NFSv4 { Minor_Versions = 0, 1, 2; Lease_Lifetime = 16; Grace_Period = 60; Only_Numeric_Owners = "       \
     "true;\n"                                                                                                \
+    "    Expired_Client_Threshold = 0;\n"                                                                    \
     "    Delegations = false; RecoveryBackend = fs; RecoveryRoot = \"" JAIL_CLIENTS "/"
 #define EXPORT                                                                                               \
     "\"; }\n"                                                                                                \
