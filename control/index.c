@@ -8,6 +8,10 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "base/counter.h"
+
+COUNTER(control_index_steps, "Look-ups of one record in an index over the control store's records.");
+
 struct index_entry {
     RB_ENTRY(index_entry) link;
     int64_t time;
@@ -376,6 +380,7 @@ const struct mirror_record *index_next(const struct mirror *mirror, const struct
 {
     struct index *index = index_get(mirror, query->kind, query->field, query->order, NULL);
 
+    counter_inc(control_index_steps);
     if (!index)
         return scan_next(mirror, query, after);
     struct group *group = group_find(index, query->field ? query->value : "");

@@ -107,14 +107,8 @@ static bool is_part_of_point(struct protection *pr, const Rs__GlanceImage *image
 {
     const struct mirror *mirror = &recovery_rest(pr->cloud->services->recovery)->mirror;
 
-    MIRROR_EACH_BY(r, mirror, mirror_kind_of(mirror, "point/"), "project_id", image->owner) {
-        const Rs__RecoveryPoint *point = MIRROR_MESSAGE(r, Rs__RecoveryPoint);
-
-        for (size_t i = 0; i < point->n_parts; i++)
-            if (strcmp(point->parts[i]->id, image->id) == 0)
-                return true;
-    }
-    return false;
+    return mirror_by_both(mirror, mirror_kind_of(mirror, "point/"), "parts.id", image->id, "project_id",
+                          image->owner, NULL) != NULL;
 }
 
 /* A snapshot point may last only minutes, as that of a clone does. A backup of its image would send a whole disk,

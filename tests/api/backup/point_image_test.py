@@ -3,11 +3,14 @@
 import json
 
 from testkit import nova
-from testkit.cloud import Cloud, Report, check, until
+from testkit.cloud import Cloud, Report, check, counter, until
 from testkit.fake_s3 import FakeS3
 from testkit.faulty_site import Clock, FaultySite
 from testkit.hosts import FAULTS
 from testkit.recovery import reaches, stored
+
+POINTS = 14
+STEPS_PER_POINT = 15    # A status takes about 10. A search through all points would add 9.
 
 
 def new_server():
@@ -26,6 +29,12 @@ def new_point(name):
 
 def backup_status(name):
     return [backup['status'] for backup in stored(site.nova, 'backups') if (backup['name'] or '').startswith(name)]
+
+
+def steps_of_status():
+    before = counter(cloud, 'control_index_steps')
+    site.run('protect', 'status')
+    return counter(cloud, 'control_index_steps') - before
 
 
 report, clock = Report(), Clock()
@@ -52,4 +61,9 @@ with cloud:
         new_point('second')
         site.pass_time(3660)
         until('it has its backup', lambda: backup_status('second') == ['available'])
+    with report.test('a new image costs the same however many points its project has'):
+        for number in range(POINTS):
+            new_point(f'many {number}')
+        steps = min(steps_of_status() for _ in range(5))
+        check(steps < POINTS * STEPS_PER_POINT)
 report.exit()
