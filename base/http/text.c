@@ -112,7 +112,7 @@ struct slice http_target_for_logs(struct arena *arena, struct slice target)
 {
     const uint8_t *mark = target.size ? memchr(target.data, '?', target.size) : NULL;
     size_t         at = mark ? (size_t)(mark - target.data) + 1 : 0, n = at;
-    uint8_t       *out = mark ? arena_alloc(arena, 2 * target.size) : NULL;   /* "=XXXX" is shorter than any of the names. */
+    uint8_t       *out = mark ? arena_alloc(arena, 2 * target.size) : NULL;   /* "XXXX" at most doubles a field, which has a name and a value. */
 
     if (!mark || !out)
         return mark ? SLICE_NONE : target;

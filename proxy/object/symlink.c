@@ -56,11 +56,12 @@ int stored_name_decode(struct arena *arena, struct slice text, struct slice *ret
     if (!name)
         return -ENOMEM;
     for (size_t i = 0; i < text.size; i++, size++) {
+        uint8_t byte;
+
         name[size] = text.data[i];
-        if (text.data[i] != '%')
+        if (text.data[i] != '%' || text.size - i < 3 || !hex_decode(&byte, 1, slice_of(text.data + i + 1, 2)))
             continue;
-        if (text.size - i < 3 || !hex_decode(&name[size], 1, slice_of(text.data + i + 1, 2)))
-            return -E_SYNTAX;
+        name[size] = byte;
         i += 2;
     }
     *ret_name = slice_of(name, size);

@@ -19,7 +19,7 @@ struct symlink {
 struct symlink symlink_of(const Rs__ObjectMeta *meta);
 /* Gives `meta` these link headers in place of its own. */
 int symlink_store(struct arena *arena, const struct symlink *link, Rs__ObjectMeta *meta);
-/* Undoes percent-encoding. -E_SYNTAX, -ENOMEM. */
+/* Undoes percent-encoding. As in a request's path, a '%' that begins no escape is itself. -ENOMEM. */
 int stored_name_decode(struct arena *arena, struct slice text, struct slice *ret_name);
 /* Replaces the names of a link by those of its target. -E_SYNTAX with *ret_why. */
 int symlink_target(struct arena *arena, const struct symlink *link, struct object_path *path,

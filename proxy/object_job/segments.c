@@ -68,7 +68,7 @@ int segments_place(struct job_step *step, const Rs__ObjectMeta *meta, struct sli
     int rc = stored_name_decode(step->call.arena, place, ret_name);
     if (rc == 0)
         *ret_bucket = slice_cut(ret_name, '/');
-    return rc == -E_SYNTAX ? 0 : rc;
+    return rc;
 }
 
 /* --- The set. --- */

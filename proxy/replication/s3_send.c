@@ -11,6 +11,7 @@
 #include "proxy/kms/objects.h"
 #include "proxy/object/checksum.h"
 #include "proxy/object/manifest.h"
+#include "proxy/object/symlink.h"
 #include "proxy/replication/look.h"
 #include "storage/blob/blob_lifetime.h"
 
@@ -145,7 +146,7 @@ WAITS static int open_content(struct sending *s)
         .open = open_segments, .may_read = raise_encryption, .open_key = open_key, .ctx = s};
     if (link)
         rc = manifest_open_link(look->objects, &s->access, object, true, deadline, &s->manifest, &look->err);
-    else if (http_unquote(&look->arena, manifest_where(s->meta), false, &where) == 0)
+    else if (stored_name_decode(&look->arena, manifest_where(s->meta), &where) == 0)
         rc =
             manifest_open(look->objects, &s->access, object, where, true, deadline, &s->manifest, &look->err);
     else

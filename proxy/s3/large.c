@@ -2,6 +2,7 @@
 #include "base/http/http.h"
 #include "proxy/aws/account.h"
 #include "proxy/object/segments.h"
+#include "proxy/object/symlink.h"
 #include "proxy/s3/access.h"
 #include "proxy/s3/large.h"
 
@@ -97,7 +98,7 @@ int s3_content_open(struct s3_call *c, const struct container *container, struct
     bool link = symlink_of(object->meta).target.size > 0;
     if (manifest_kind(object->meta) == MANIFEST_NONE && !link)
         return 0;
-    rc = http_unquote(c->arena, manifest_where(object->meta), false, &where);
+    rc = stored_name_decode(c->arena, manifest_where(object->meta), &where);
     if (rc)
         return rc;
     t->access = (struct manifest_access) { .open = segment_container, .may_read = segment_read,

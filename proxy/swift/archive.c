@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mutant.h"
+#include "proxy/object/symlink.h"
 #include "proxy/object/version.h"
 #include "proxy/swift/large.h"
 #include "proxy/swift/put.h"
@@ -49,7 +50,7 @@ int archive_changes(struct call *c, struct config_changes *changes)
     changes->document_count = 1;
     if (!name.size)
         return 0;
-    if (http_unquote(c->arena, name, false, &name) || name.size > CONTAINER_NAME_MAX ||
+    if (stored_name_decode(c->arena, name, &name) || name.size > CONTAINER_NAME_MAX ||
         !http_valid_utf8(name) || memchr(name.data, '/', name.size) || memchr(name.data, 0, name.size)) {
         c->why = "Container name cannot contain slashes";
         return 412;

@@ -3,6 +3,7 @@
 
 #include "base/http/subject.h"
 #include "proxy/aws/subject.h"
+#include "proxy/object/symlink.h"
 
 enum { BULK_READ_BYTES = 8 * 1024, BULK_BODY_MAX = BULK_DELETES_MAX * (BULK_LINE_MAX + 2) };
 enum { BULK_NAMES_MAX = BULK_DELETES_MAX * (CONTAINER_NAME_MAX + 1) };
@@ -134,8 +135,10 @@ WAITS static int delete_line(struct bulk *b, struct slice line, bool containers)
     if (line.size > BULK_LINE_MAX)
         return containers ? 0 : bulk_count(b, &path, shown, 400, NULL);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    if (http_unquote(&arena, line, false, &shown) != 0)
-        shown = line;   /* A '%' that starts no escape is itself. */
+    if (stored_name_decode(&arena, line, &shown) != 0) {
+        arena_done(&arena);
+        return -ENOMEM;
+    }
     for (rest = shown; rest.size && rest.data[0] == '/';)
         rest = slice_from(rest, 1);
     const uint8_t *slash = rest.size ? memchr(rest.data, '/', rest.size) : NULL;

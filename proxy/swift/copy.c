@@ -20,7 +20,7 @@ static int path_header(struct call *c, const char *name, struct slice *ret_conta
     struct slice   text = http_header(c->rq, name);
     const uint8_t *slash;
 
-    if (text.data && http_unquote(c->arena, text, false, &text) == 0) {
+    if (text.data && stored_name_decode(c->arena, text, &text) == 0) {
         if (text.size && text.data[0] == '/')
             text = slice_from(text, 1);
         slash = text.size ? memchr(text.data, '/', text.size) : NULL;
@@ -40,7 +40,7 @@ static int account_header(struct call *c, const char *name, struct slice *ret_ac
 
     if (!text.size)
         return 0;
-    if (http_unquote(c->arena, text, false, &text) || memchr(text.data, '/', text.size) ||
+    if (stored_name_decode(c->arena, text, &text) || memchr(text.data, '/', text.size) ||
         !http_valid_utf8(text) || text.size > ACCOUNT_NAME_MAX) {
         c->why = "Account name cannot contain slashes";
         return 412;

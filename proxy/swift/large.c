@@ -51,7 +51,7 @@ WAITS static int source_large(struct source *s, enum row_want want)
 {
     struct call *c = s->c;
     struct slice where = manifest_where(s->object.meta);
-    int          rc = where.size ? http_unquote(c->arena, where, false, &where) : 0;
+    int          rc = where.size ? stored_name_decode(c->arena, where, &where) : 0;
 
     if (rc)
         return rc;

@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include <strings.h>
 
+#include "proxy/object/symlink.h"
 #include "proxy/swift/call.h"
 #include "proxy/swift/numbers.h"
 
@@ -264,7 +265,7 @@ int manifest_header_check(struct call *c)
         return 0;
     const uint8_t *slash = memchr(where.data, '/', where.size);
     if (slash && slash != where.data && slash != where.data + where.size - 1 && !memchr(where.data, '?', where.size) &&
-        !memchr(where.data, '&', where.size) && http_unquote(c->arena, where, false, &decoded) == 0)
+        !memchr(where.data, '&', where.size) && stored_name_decode(c->arena, where, &decoded) == 0)
         return 0;
     c->why = "X-Object-Manifest must be in the format container/prefix";
     return 400;

@@ -4,6 +4,7 @@
 #include "base/mutant.h"
 #include "proxy/object/manifest.h"
 #include "proxy/object/segments.h"
+#include "proxy/object/symlink.h"
 #include "proxy/swift/archive.h"
 
 static int refuse_plain(struct call *c, const struct container *container)
@@ -82,7 +83,7 @@ WAITS static int check_dynamic(struct call *c, const struct container *container
     enum encryption_kind wanted = container_encryption(container).kind;
     struct manifest manifest;
     struct slice where;
-    int rc = http_unquote(c->arena, manifest_where(meta), false, &where);
+    int rc = stored_name_decode(c->arena, manifest_where(meta), &where);
 
     if (rc)
         return rc;

@@ -290,6 +290,25 @@ def test_links_as_browsers_send_them(s, anonymous):
     anonymous(401, 'GET', link.replace('100%', '100%%'))
 
 
+def test_stray_percent_signs_in_names(s):
+    """Headers and lists name the same object as a path of that spelling does."""
+    s.put('/5%')
+    s.put('/5%/a%20b%', b'one')
+    s.put('/5%/a%2520b%25', b'other')
+    s.put('/5%/copy', headers={'X-Copy-From': '5%/a%20b%'})
+    s(201, 'COPY', '/5%/copy', {'Destination': '/5%/20%off%21'})
+    s.put('/5%/joined', headers={'X-Object-Manifest': '5%/a%20b%'})
+    s.put('/5%/link', headers={'X-Symlink-Target': '5%/a%20b%'})
+    for name in 'copy', '20%25off!', 'joined', 'link':
+        check(s.get('/5%25/' + name) == b'one', name)
+    s.put('/stray', headers={'X-Versions-Location': '5%'})
+    s.put('/stray/o', b'old')
+    s.put('/stray/o', b'new')
+    check(len(s.listing('/5%25?prefix=001o/')) == 1)
+    s(200, 'POST', '?bulk-delete', {'Content-Type': 'text/plain'}, b'5%/a%20b%')
+    check([row['name'] for row in s.listing('/5%25?prefix=a')] == ['a%20b%'])
+
+
 def new_user(cloud, token, name, role):
     def create(kind, **fields):
         return keystone(cloud, 'POST', f'/{kind}s', {kind: fields}, token)[0][kind]['id']
@@ -304,7 +323,7 @@ def new_user(cloud, token, name, role):
 def run_portable(s, anonymous):
     """What needs neither Keystone nor S3."""
     for test in (test_versioning, test_archives, test_manifests_and_expiry, test_ranges_as_swift_reads_them,
-                 test_expiry_as_swift_reads_it):
+                 test_expiry_as_swift_reads_it, test_stray_percent_signs_in_names):
         with report.test(test.__name__):
             test(s)
     for test in (test_symlinks, test_cors, test_form_post, test_temporary_urls, test_links_as_browsers_send_them):
