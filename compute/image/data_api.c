@@ -49,6 +49,9 @@ static int judge(struct rest_call *call, const Rs__GlanceImage *image, bool stag
     /* The holes of any other image would be hashed, and hold up everybody's checksums. */
     if (slice_is(http_header(call->rq, "Content-Type"), DECODE_SPARSE_TYPE) && !image_has_import_tag(image))
         return rest_fail(call, 400, "Only the image of a machine import takes a sparse upload.");
+    const char *decoding = rest_pair(image->properties, image->n_properties, DECODE_PROPERTY);
+    if (encoded && decoding && slice_starts(slice_str(decoding), SLICE(DECODE_EXTENTS)) && !image_has_import_tag(image))
+        return rest_fail(call, 400, "Only the image of a machine import takes a split disk.");
     if (http_body_left(call->rq) != UINT64_MAX && http_body_left(call->rq) > size_max(image, encoded))
         return rest_fail(call, 413, "The incoming image is too large: up to %llu bytes are taken.", (unsigned long long)size_max(image, encoded));
     return glance_claim(call, image->owner, GLANCE_UPLOADING, 1) ?: glance_claim(call, image->owner, stage ? GLANCE_STAGING : GLANCE_ROOM, 0);

@@ -179,6 +179,14 @@ def test_refusals():
             lab.api.ok(status, 'PUT', f'//v2/images/{image}/encoded/file', service='image',
                        raw=struct.pack(f'>{len(numbers)}Q', *numbers), headers=headers)
 
+    with report.test('a split disk, whose holes would be hashed, is refused for an ordinary image'):
+        qemu_img('create', '-f', 'vmdk', '-o', 'subformat=twoGbMaxExtentSparse', 'blank.vmdk', '1G')
+        extent = (cli.folder / 'blank-s001.vmdk').read_bytes()
+        fields['import_decoding'] = f'vmdk-split {GIB // 512} {len(extent) // 512}'
+        other = lab.api.ok(201, 'POST', '//v2/images', fields, service='image')['id']
+        lab.api.ok(400, 'PUT', f'//v2/images/{other}/encoded/file', service='image', raw=extent,
+                   headers={**headers, 'Content-Type': 'application/octet-stream'})
+
     with report.test('a sparse upload keeps the tag that spares its holes from hashing'):
         lab.api.ok(409, 'DELETE', f'//v2/images/{image}/tags/machine-import-runs', service='image', headers=headers)
         lab.api.ok(409, 'PATCH', '//v2/images/' + image, service='image',
