@@ -92,6 +92,8 @@ def test_damage(site, s3, vault):
 
     flip(part)
     site.command('verify', backup['id'])
+    unknown = [f'00000000-0000-4000-8000-{n:012}' for n in range(300)]
+    check([row['id'] for row in site.command('verify', *unknown, status=1)[0]] == unknown)
     flip(part)
     site.api.ok(202, 'POST', f'/backups/{backup["id"]}/restore', {'restore': {'volume_id': volume['id']}})
     site.api.until('/volumes/' + volume['id'], 'error_restoring')

@@ -71,6 +71,7 @@ def test_volumes(cloud, admin, member, volumes):
         member.ok(403, 'DELETE', f'{ENTRIES}/{volume}')
         check('403' in command(member, 'bin', 'off', status=1))
         check('ledger' in command(admin, 'bin', 'empty', status=1))
+        check(command(admin, 'bin', 'empty', *[volume] * 1001, status=1).count(volume) == 1001)
         check(set(entries(admin, '?all_tenants=1')) == {volume, other})
         command(admin, 'bin', 'empty', '--project', member.project, '--yes')
         check(set(entries(admin, '?all_tenants=1')) == {other})
