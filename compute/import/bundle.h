@@ -9,6 +9,9 @@
 
 enum { BUNDLE_FILES_MAX = 40000 }; /* The largest volume has 32,768 pieces of 2 GiB. */
 
+/* A split disk of up to so many extents has 'table_sizes' for each. */
+enum { BUNDLE_TABLE_SIZES_MAX = 256 };
+
 /* A file of the client's, or a member of an OVA. */
 struct bundle_file {
     const char *name;
@@ -22,6 +25,7 @@ struct bundle_disk {
     const char *name;           /* Of its file, first chunk or descriptor; NULL: none was found. */
     struct bundle_file **parts; /* Joined, they are the disk's file. */
     size_t part_count;
+    uint64_t *table_sizes; /* The bytes before each sparse extent's grains. NULL: it has none. */
     uint64_t upload_size;
     uint64_t found_size;            /* Of the disk in the file; 0: only the upload will tell. */
     uint64_t head_hash;             /* Of the file's first bytes. */

@@ -4,6 +4,7 @@
 
 #include "base/utf8.h"
 #include "compute/image/decode.h"
+#include "compute/image/vmdk_split.h"
 #include "compute/import/private.h"
 #include "proxy/block/disk/disk.h"
 
@@ -29,27 +30,61 @@ static void check_keys(struct machine_import *m, const char *member, const char 
 
 /* --- Disks. --- */
 
+static void add_range(struct machine_import *m, json_t *inputs, const struct bundle_file *part, uint64_t size)
+{
+    const json_t *file = json_array_get(json_object_get(m->call->body, "files"), part->index);
+    const char *slash = strrchr(part->name, '/');
+
+    json_array_append_new(inputs, json_pack("[s, I, I]", slash ? slash + 1 : part->name, (json_int_t)size,
+                                            json_number_of(file, "modified")));
+}
+
 /* A file that has changed gives another ID, so that its old upload is not used. */
-static const char *image_id_of(struct machine_import *m, const struct bundle_disk *d)
+static const char *disk_id_of_parts(struct machine_import *m, const struct bundle_disk *d)
 {
     json_t *inputs =
         json_pack("[s, s, s, s, I]", m->tag, d->disk->slot, d->format, d->decoding, (json_int_t)d->head_hash);
 
-    for (size_t i = 0; i < d->part_count; i++) {
-        const struct bundle_file *part = d->parts[i];
-        const json_t *file = json_array_get(json_object_get(m->call->body, "files"), part->index);
-        const char *slash = strrchr(part->name, '/');
+    for (size_t i = 0; i < d->part_count; i++)
+        add_range(m, inputs, d->parts[i], d->parts[i]->bytes.size);
+    return import_derive_id(m, inputs);
+}
 
-        json_array_append_new(inputs,
-                              json_pack("[s, I, I]", slash ? slash + 1 : part->name,
-                                        (json_int_t)part->bytes.size, json_number_of(file, "modified")));
-    }
+/* From the upload as release 0.5 arranged it. Its images and servers have this ID, and an import must find them. */
+static const char *disk_id_of_extents(struct machine_import *m, const struct bundle_disk *d)
+{
+    const char *decoding = vm_text(m->vm, "vmdk-extents %" PRIu64, d->found_size / VMDK_SECTOR);
+
+    for (size_t i = 0; i < d->part_count; i++)
+        decoding = vm_text(m->vm, "%s %" PRIu64, decoding, d->parts[i]->bytes.size / VMDK_SECTOR);
+    json_t *inputs =
+        json_pack("[s, s, s, s, I]", m->tag, d->disk->slot, "vmdk", decoding, (json_int_t)d->head_hash);
+    for (size_t i = 0; i < d->part_count; i++)
+        add_range(m, inputs, d->parts[i], d->table_sizes[i]);
+    for (size_t i = 0; i < d->part_count; i++)
+        add_range(m, inputs, d->parts[i], d->parts[i]->bytes.size - d->table_sizes[i]);
     return import_derive_id(m, inputs);
 }
 
 static bool has_upload(const struct machine_import *m, size_t disk)
 {
     return same_text(json_text_of(import_image(m, disk), "status"), "active");
+}
+
+static void choose_ids(struct machine_import *m, size_t index)
+{
+    const struct bundle_disk *d = &m->bundle.disks[index];
+
+    if (d->twin) {
+        m->disk_ids[index] = m->disk_ids[d->twin - m->bundle.disks];
+        m->image_ids[index] = m->image_ids[d->twin - m->bundle.disks];
+        return;
+    }
+    bool split = d->table_sizes && d->part_count <= BUNDLE_TABLE_SIZES_MAX;
+
+    m->image_ids[index] = m->disk_ids[index] = split ? disk_id_of_extents(m, d) : disk_id_of_parts(m, d);
+    if (split && !has_upload(m, index)) /* An unfinished image of that ID awaits the other arrangement. */
+        m->image_ids[index] = disk_id_of_parts(m, d);
 }
 
 /* The least that the disk's image will hold. A gzipped file is stored decompressed. */
@@ -101,7 +136,7 @@ static json_t *plan_disks(struct machine_import *m)
         if (d->problem) {
             add_problem(m, vm_text(vm, "Disk %s: %s.", slot, d->problem));
         } else if (d->part_count) {
-            m->image_ids[i] = d->twin ? m->image_ids[d->twin - m->bundle.disks] : image_id_of(m, d);
+            choose_ids(m, i);
             check_size(m, i);
         }
         if (!d->left_out && (uint64_t)import_volume_gib(m, i) > DISK_SIZE_MAX >> 30)
@@ -365,7 +400,7 @@ static const char *fingerprint_of(struct machine_import *m, const struct import_
 
     for (size_t i = 0; i < m->vm->disk_count; i++)
         json_array_append_new(
-            inputs, json_pack("[s?, s, b]", m->image_ids[i], h->buses[i], m->bundle.disks[i].left_out));
+            inputs, json_pack("[s?, s, b]", m->disk_ids[i], h->buses[i], m->bundle.disks[i].left_out));
     for (size_t i = 0; i < m->vm->nic_count; i++)
         json_array_append_new(inputs, json_pack("[s?]", m->nics[i].network_id));
     if (h->variables.size)

@@ -28,6 +28,7 @@ struct machine_import {
     const char *tag;         /* Of the images and ports. It follows from the project and the name. */
     const char *fingerprint; /* The value of IMPORT_MARK. It follows from the files and the options. */
     const json_t *images;    /* Those with the tag. */
+    const char *disk_ids[VM_DISKS_MAX];  /* Stand for the files in the fingerprint, in every release. */
     const char *image_ids[VM_DISKS_MAX]; /* NULL: the disk has no file. */
     struct import_nic nics[VM_NICS_MAX];
     const char *nic_model;

@@ -11,8 +11,8 @@
 enum {
     DESCRIPTOR_MAX = VM_DESCRIPTION_MAX,
     /* One request holds the starts of so many of a machine's extents. The upload checks every sparse one. */
-    READ_FLAT_MAX = 256,
-    READ_SPARSE_MAX = 8192
+    READ_SECTORS_MAX = BUNDLE_TABLE_SIZES_MAX,
+    READ_HEADERS_MAX = 8192
 };
 
 /* A line 'ACCESS SECTORS TYPE "FILE" OFFSET'. */
@@ -116,7 +116,7 @@ WAITS static void add_flat(struct vmdk *v, const struct extent *e, struct bundle
         d->problem = vm_text(&v->bundle->vm, "its extent %s is shorter than the descriptor says", file->name);
         return;
     }
-    if (v->bundle->extent_count <= READ_FLAT_MAX && e->sectors)
+    if (v->bundle->extent_count <= READ_SECTORS_MAX && e->sectors)
         read_start(v, file, start, sizeof start);
     d->parts[d->part_count++] = range_of(v, file, e->offset, e->sectors);
 }
@@ -125,12 +125,12 @@ WAITS static void add_sparse(struct vmdk *v, const struct extent *e, struct bund
 {
     struct bundle_disk *d = v->disk;
     uint64_t sectors = file->bytes.size / VMDK_SECTOR;
-    uint8_t start[VMDK_HEADER_BYTES];
-    struct vmdk_extent header;
-    bool read =
-        sectors && v->bundle->extent_count <= READ_SPARSE_MAX && read_start(v, file, start, sizeof start);
+    uint8_t start[VMDK_SECTOR];
+    size_t size = v->bundle->extent_count <= READ_SECTORS_MAX ? VMDK_SECTOR : VMDK_HEADER_BYTES;
+    struct vmdk_extent header = {0};
+    bool read = sectors && v->bundle->extent_count <= READ_HEADERS_MAX && read_start(v, file, start, size);
 
-    if (sectors == 0 || (read && (!vmdk_extent_parse(slice_of(start, sizeof start), sectors, &header) ||
+    if (sectors == 0 || (read && (!vmdk_extent_parse(slice_of(start, size), sectors, &header) ||
                                   header.capacity != e->sectors))) {
         d->problem = vm_text(&v->bundle->vm,
                              "its extent %s is damaged, or of an unusual kind; make one file of the disk "
@@ -138,6 +138,12 @@ WAITS static void add_sparse(struct vmdk *v, const struct extent *e, struct bund
                              file->name);
         return;
     }
+    if (!d->table_sizes)
+        d->table_sizes = arena_array(v->bundle->vm.arena, uint64_t, BUNDLE_TABLE_SIZES_MAX);
+    if (!d->table_sizes)
+        vm_fail(&v->bundle->vm, "There is no memory for the description.");
+    else if (d->part_count < BUNDLE_TABLE_SIZES_MAX)
+        d->table_sizes[d->part_count] = header.metadata * VMDK_SECTOR;
     d->parts[d->part_count++] = range_of(v, file, 0, sectors);
     d->rearranged = true;
     v->sparse_count++;
