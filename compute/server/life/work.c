@@ -172,7 +172,14 @@ WAITS static int take_step(struct work *w, int number)
         return run(w);
     progress_begin(w->nova->options.env, w->s->job == RS__NOVA_JOB__NOVA_BUILD ? "build" : "task", "server %s (%s, step %d)", w->s->id,
                    life_rule(w->s->job)->event, number + 1);
-    int rc = run(w);
+    int64_t begun = env_now(w->nova->options.env);
+    int     rc = run(w);
+    /* Slow work, such as the copy of an image, gives way after LIFE_STEP_MS; a proxy that does it has its own clock. The agent
+     * ends this attempt, and counts the tries and the pauses anew. */
+    if (rc == -EAGAIN && env_now(w->nova->options.env) - begun >= LIFE_STEP_MS / 2 * NS_PER_MS) {
+        progress_finish_step();
+        return rc;
+    }
     progress_end(rc, w->err, PROGRESS_RETRY_S);
     return rc;
 }

@@ -478,6 +478,33 @@ static void build__that_hangs_is_a_stalled_job(void)
     assert_int_equal(progress_list_stalled(&world.process->env.env, 0, &job, 1), 0);
 }
 
+static void end_call_after(int seconds, int rc)
+{
+    fake.hangs_in = fake.fails_in = "disk_create";
+    sim_run_until(&world.sim, world.sim.now + seconds * NS_PER_S);
+    fake.fails = rc;
+    fake.hangs_in = NULL;
+    for (int i = 0; fake.fails; i++) {
+        assert_true(i < 20);   /* The call was under way: no pause had grown. */
+        sim_run_until(&world.sim, world.sim.now + NS_PER_S / 10);
+    }
+    fake.hangs_in = "disk_create";
+}
+
+static void build__uses_no_tries_for_a_slow_copy(void)
+{
+    fake.hangs_in = "disk_create";
+    request(create, (struct request) { .id = SERVER_ID(1) });
+    for (int minute = 1; minute <= 5 * LIFE_TRIES_MAX; minute++) {
+        end_call_after(LIFE_STEP_MS / 1000, -EAGAIN);
+        if (minute % LIFE_TRIES_MAX == 0)
+            end_call_after(2, -ETIMEDOUT);
+    }
+    fake.hangs_in = NULL;
+    settle(SERVER_ID(1));
+    assert_state(SERVER_ID(1), "active", 1);
+}
+
 /* --- Requests that do not wait for each other. --- */
 
 #define JOB(name) RS__NOVA_JOB__NOVA_##name
@@ -685,6 +712,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         PREPARED_CASE(build__that_hangs_is_a_stalled_job),
+        PREPARED_CASE(build__uses_no_tries_for_a_slow_copy),
         PREPARED_CASE(delete__takes_the_firmware_state_along),
         PREPARED_CASE(build__runs_with_all_that_it_has),
         PREPARED_CASE(rebuild__fills_the_volume_it_boots_from),
