@@ -19,7 +19,8 @@ static void print_settings(const json_t *settings)
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         printf("%-8s %s\n", names[i], string_of(settings, names[i])[0] ? string_of(settings, names[i]) : "-");
     if (string_of(settings, "syslog_cert")[0])
-        printf("the syslog server gets the certificate in %s\n", string_of(settings, "syslog_cert"));
+        printf("a syslog server with tls:// gets the certificate in %s\n",
+               string_of(settings, "syslog_cert"));
     if (!string_of(settings, "target")[0])
         puts("the log goes to a target after 'ringstack protect start TARGET --all'");
 }

@@ -153,6 +153,8 @@ static int check_request(const json_t *request, struct error *err)
     if (syslog[0] && !syslog_parse(syslog, &address))
         return error_set(err, -E_SYNTAX,
                          "a syslog server is tls://HOST[:PORT] or tcp://HOST[:PORT]; UDP would lose entries");
+    if (cert[0] && syslog[0] && !address.tls)
+        return error_set(err, -E_SYNTAX, "--syslog-cert needs a server with tls://; tcp:// is not encrypted");
     if (cert[0] && cert[0] != '/')
         return error_set(err, -E_SYNTAX,
                          "give the whole path of the certificate, which every proxy must have");

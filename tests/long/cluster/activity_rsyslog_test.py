@@ -97,7 +97,8 @@ with Cloud('--no-compute') as cloud:
             run('activity-log', 'set', '--syslog-cert', client)
             await_all(out)
             run('activity-log', 'set', '--syslog', '', '--syslog-cert', '')
-    with report.test('a file without a key is refused, and so is a relative path'):
+    with report.test('a file without a key is refused, and so are a relative path and a server without TLS'):
+        run('activity-log', 'set', '--syslog', 'tcp://127.0.0.1:1', '--syslog-cert', client, status=1)
         for bad in top / 'cloud.pem', top / 'none', 'client.pem':
             run('activity-log', 'set', '--syslog-cert', bad, status=1)
     with report.test("a server whose certificate has another name gets nothing"), rsyslog('gtls') as (port, out):
