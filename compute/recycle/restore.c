@@ -61,6 +61,10 @@ WAITS static int plan_volume(struct restoring *r, const char *id, int64_t deadli
     if (!record || BIN_ENTRY_OF(record)->erasing ||
         !text_is(BIN_ENTRY_OF(record)->project_id, r->entry->project_id))
         return error_set(&r->err, -E_CONFLICT, "Volume %s is gone.", id);
+    const Rs__CinderVolume *deleted = BIN_ENTRY_OF(record)->volume;
+    if (deleted && rest_is_word("error error_restoring", slice_str(deleted->previous_status)))
+        return error_set(&r->err, -E_CONFLICT, "Volume %s is in the recycle bin with the status %s.", id,
+                         deleted->previous_status);
     r->volume_ids[r->volume_count++] = id;
     return 0;
 }

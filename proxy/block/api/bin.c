@@ -213,12 +213,17 @@ static int restore_volume(struct rest_call *call, const char *id, struct quota_s
         json_array_append_new(want->notes, json_sprintf("Volume %s is no longer in a group.", id));
     v->type_id = rest_str(call, type->id);
     v->project_id = rest_str(call, want->to_project);
-    v->status = "available";
     v->job = RS__CINDER_JOB__CINDER_NOTHING;
-    v->previous_status = v->revert_to = v->group_id = "";
+    v->revert_to = v->group_id = "";
     v->new_size = 0;
     v->n_attachments = 0;
     v->upload = NULL;
+    cinder_status_end(call->mirror, v);
+    if (cinder_status_doubts_data(v->status))
+        json_array_append_new(
+            want->notes,
+            json_sprintf("Volume %s has the status %s, because its data was in doubt when it was deleted.",
+                         id, v->status));
     if (v->share &&
         strcmp(want->from_project, want->to_project) != 0) /* Its clients were another project's. */
         cinder_share_begin(call, v, "", v->share->blank);

@@ -367,8 +367,9 @@ static int delete_volumes(struct rest_call *call, const Rs__CinderGroup *group, 
             return rest_fail(call, 400, "Invalid group: Volume in group %s is attached. Need to detach first.", group->id);
         if (cinder_snapshot_of(call->mirror, volume->id, NULL))
             return rest_fail(call, 400, "Invalid group: Volume in group still has dependent snapshots.");
-        volume->status = "deleting";
+        cinder_status_begin(volume, "deleting");
         volume->job = RS__CINDER_JOB__CINDER_DELETE;
+        volume->request_id = rest_str(call, call->rq->trace);
         cinder_volume_put(call, r, volume);
         ++*ret_count;
     }

@@ -33,11 +33,24 @@ bool cinder_status_doubts_data(const char *status)
     return rest_is_word("error " FAILED_RESTORE, slice_str(status));
 }
 
+/* A deletion may be refused, or undone from the recycle bin. A forced one leaves an overwrite half done. */
+static char *doubt_before_deletion(const Rs__CinderVolume *v)
+{
+    if (cinder_status_doubts_data(v->status))
+        return v->status;
+    if (strcmp(v->status, "restoring-backup") == 0)
+        return FAILED_RESTORE;
+    if (v->job == RS__CINDER_JOB__CINDER_REIMAGE || v->job == RS__CINDER_JOB__CINDER_REVERT)
+        return "error";
+    return cinder_status_is_busy(v) || strcmp(v->status, "error_deleting") == 0 ? v->previous_status : "";
+}
+
 void cinder_status_begin(Rs__CinderVolume *v, char *work)
 {
-    bool failed = strcmp(v->status, FAILED_RESTORE) == 0;
-
-    v->previous_status = failed ? FAILED_RESTORE : "";
+    if (strcmp(work, "deleting") == 0)
+        v->previous_status = doubt_before_deletion(v);
+    else
+        v->previous_status = strcmp(v->status, FAILED_RESTORE) == 0 ? FAILED_RESTORE : "";
     v->status = work;
 }
 

@@ -435,9 +435,7 @@ static int delete(struct rest_call *call, bool force, bool cascade, bool unused)
     volume->never_used &= strcmp(volume->status, "error") == 0;
     cinder_volume_detach(call, volume);
     volume->never_used |= unused || volume->job == RS__CINDER_JOB__CINDER_CREATE || volume->job == RS__CINDER_JOB__CINDER_COPY_IMAGE;
-    if (!cinder_status_is_busy(volume))   /* The deletion may be refused. */
-        volume->previous_status = cinder_status_doubts_data(volume->status) ? volume->status : "";
-    volume->status = "deleting";
+    cinder_status_begin(volume, "deleting");
     volume->job = RS__CINDER_JOB__CINDER_DELETE;
     volume->request_id = rest_str(call, call->rq->trace);
     return cinder_volume_put(call, record, volume);

@@ -39,7 +39,8 @@ static void finish_volume(const struct mirror *mirror, Rs__CinderVolume *v, cons
     else if (v->job == RS__CINDER_JOB__CINDER_DELETE)   /* It stays, perhaps because somebody has it open. */
         v->never_used = false;
     cinder_retype_end(v, v->job == RS__CINDER_JOB__CINDER_RETYPE && r->why == NULL);
-    cinder_status_end(mirror, v);
+    if (v->job != RS__CINDER_JOB__CINDER_DELETE || r->status == NULL)   /* The next deletion needs the previous status too. */
+        cinder_status_end(mirror, v);
     if (r->status)
         v->status = r->status;
     v->revert_to = v->copied_for = "";

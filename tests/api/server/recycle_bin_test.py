@@ -84,7 +84,7 @@ def test_volumes(cloud, admin, member, volumes):
         command(admin, 'bin', 'on')
         check(answer(member, 'bin', 'status')['enabled'])
 
-    with report.test('an encrypted volume outlives its group and its type'):
+    with report.test('an encrypted volume outlives its group and its type, and keeps its error'):
         kind = root.ok(200, 'POST', '/types', {'volume_type': {'name': 'secret'}})['volume_type']['id']
         root.ok(200, 'POST', f'/types/{kind}/encryption', {'encryption': LUKS})
         made = root.ok(202, 'POST', '/group_types', {'group_type': {'name': 'g'}}, '3.13')['group_type']['id']
@@ -92,12 +92,29 @@ def test_volumes(cloud, admin, member, volumes):
         group, volume = '/groups/' + group['group']['id'], written(root, volume_type=kind)
         root.until(group, 'available', version='3.13')
         root.ok(202, 'PUT', group, {'group': {'add_volumes': volume}}, '3.13')
+        root.action('/volumes/' + volume, 'os-reset_status', {'status': 'error'})
         root.action(group, 'delete', {'delete-volumes': True}, version='3.13')
         root.until(group, None, version='3.13')
         root.ok(202, 'DELETE', '/types/' + kind)
-        check(len(restore(admin, volume)['notes']) == 2)
-        check(root.until('/volumes/' + volume, 'available')['encrypted'])
+        check(len(restore(admin, volume)['notes']) == 3)
+        check(root.until('/volumes/' + volume, 'error')['encrypted'])
+        root.action('/volumes/' + volume, 'os-reset_status', {'status': 'available'})
         check_data(cloud, volume)
+
+    with report.test('a volume comes back with the doubt about its data'):
+        volume = written(volumes)
+        path = '/volumes/' + volume
+        for before, after in (('error', 'error'), ('error_restoring', 'error_restoring'),
+                              ('restoring-backup', 'error_restoring'), ('available', 'available')):
+            root.action(path, 'os-reset_status', {'status': before})
+            root.action(path, 'os-force_delete')
+            root.until(path, None)
+            notes = restore(member, volume)['notes']
+            check(volumes.ok(200, 'GET', path)['volume']['status'] == after, before)
+            check((after in ' '.join(notes)) == (after != 'available'), notes)
+        check_data(cloud, volume)
+        volumes.delete(path)
+        erase(admin, volume)
 
     with report.test('a failed creation is not kept'):
         root.ok(200, 'POST', '/types', {'volume_type': {'name': 'nowhere', 'extra_specs': {'vendor_name': 'none'}}})
@@ -154,9 +171,12 @@ def test_servers(lab, admin, volumes):
         lab.delete(booted)
         check(answer(api, 'bin', 'restore', booted)['server_status'] == 'ACTIVE')
         lab.says(booted, LINE)
+        root = lab.show(booted)['os-extended-volumes:volumes_attached'][0]['id']
+        cinder.Api(cloud).action('/volumes/' + root, 'os-reset_status', {'status': 'error'})
         lab.delete(booted)
-        root, = entries(api)[booted]['volume_ids']
+        check(entries(api)[booted]['volume_ids'] == [root])
         volumes.until('/volumes/' + root, None)
+        check('status error' in restore(api, booted, 409)['message'] and {booted, root} <= set(entries(api)))
         check(any(row.startswith(root) and booted in row for row in command(api, 'bin', 'list').splitlines()))
         erase(admin, root)
         check(entries(api)[booted]['status'] == 'incomplete' and root in restore(api, booted, 409)['message'])
