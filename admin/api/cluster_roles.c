@@ -6,6 +6,7 @@
 #include "cluster/members/cluster_etcd.h"
 #include "admin/api/cluster_join.h"
 #include "admin/api/departure.h"
+#include "admin/backup/control/kept_secrets.h"
 #include "admin/handlers.h"
 #include "admin/services.h"
 #include "cluster/rooms.h"
@@ -99,6 +100,8 @@ WAITS static int set_roles(struct cloud *cloud, uint32_t roles, const char *toke
         cloud->certificates->next_roles = roles;
     if (rc == 0 && !check_only && own_etcd && !(roles & NODE_CONTROL))
         cluster_etcd_stop(cloud);
+    if (rc == 0 && !check_only)
+        rc = kept_secrets_give_up(cloud, err);
     if (rc == 0)
         *ret_answer = json_pack("{s:I, s:s, s:b, s:b}", "node", (json_int_t)record->id, "address",
                                 record->address, "had_control", had_control, "own_etcd", own_etcd);

@@ -192,10 +192,9 @@ bool departure_leaves_authority(const struct cloud *cloud)
  * The credential files stay, since they may have the only copy of the admin's password. */
 WAITS static void erase_secrets(struct cloud *cloud, json_t *report)
 {
-    static const char *const secrets[][2] = {
-        {"tls", "ca-key.pem"},  {"tls", "public-key.pem"}, {".", "etcd"},
-        {".", ACME_FILE},       {".", "acme.json"},        {".", "acme"},
-        {".", ALERT_COPY_FILE}, {".", "metadata.secret"},  {".", KEPT_SECRETS_FILE}};
+    static const char *const secrets[][2] = {{"tls", "ca-key.pem"},  {"tls", "public-key.pem"}, {".", "etcd"},
+                                             {".", ACME_FILE},       {".", "acme.json"},        {".", "acme"},
+                                             {".", ALERT_COPY_FILE}, {".", "metadata.secret"}};
     char folder[ENV_PATH_MAX];
     struct error err = {0};
 
@@ -206,6 +205,7 @@ WAITS static void erase_secrets(struct cloud *cloud, json_t *report)
         snprintf(folder, sizeof folder, "%s/%s", cloud->plan->data, secrets[i][0]);
         (void)device_erase_tree(cloud->env, folder, secrets[i][1], &err);
     }
+    (void)kept_secrets_give_up(cloud, &err);
     if (!err.text[0] && certificates_can_issue(cloud->plan))
         error_set(&err, -E_CONFLICT, "no other node has the key of the cluster's CA, tls/ca-key.pem");
     json_object_set_new(

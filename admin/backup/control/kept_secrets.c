@@ -11,11 +11,13 @@
 #include "cluster/kept_ring.h"
 #include "cluster/member_table.h"
 #include "cluster/ring_file.h"
+#include "storage/node/device_erase.h"
 
 enum { LOOK_MS = 60 * 1000, FILE_BYTES_MAX = 16 * 1024 * 1024 };
+enum { ROUNDS_MAX = 3 }; /* One for each kind of key that goes back to the store, and one to write. */
 
-const char *const kept_secrets[] = {METADATA_SECRET_KEY, NBD_SECRET_KEY, REPLACED_MASTER_KEY,
-                                    "identity/keys",     MASTER_KEYS,    NULL};
+const char *const kept_secrets[] = {
+    METADATA_SECRET_KEY, NBD_SECRET_KEY, REPLACED_MASTER_KEY, "identity/keys", DISKS_KMS, MASTER_KEYS, NULL};
 
 int kept_secrets_load(const char *directory, struct keyset *ret, struct error *err)
 {
@@ -33,9 +35,21 @@ int kept_secrets_load(const char *directory, struct keyset *ret, struct error *e
 }
 
 /* A control node has the whole store on its disk anyway. With an external etcd, there may be no control node. */
-static bool keeps_file(const struct cloud_plan *plan)
+static bool keeps_file(const struct cloud *cloud)
 {
-    return plan->control || (plan->proxy && plan->etcd.members && !plan->etcd_own);
+    const struct cloud_plan *plan = cloud->plan;
+    uint32_t keepers = plan->etcd.members && !plan->etcd_own ? NODE_CONTROL | NODE_PROXY : NODE_CONTROL;
+
+    return !cloud->etcd->retired && (cluster_own_roles(plan) & cloud->certificates->next_roles & keepers);
+}
+
+int kept_secrets_give_up(struct cloud *cloud, struct error *err)
+{
+    if (keeps_file(cloud))
+        return 0;
+    int rc = device_erase_tree(cloud->env, cloud->plan->data, KEPT_SECRETS_FILE, err);
+    /* A crash in the middle of a write leaves that one. */
+    return rc ? rc : device_erase_tree(cloud->env, cloud->plan->data, KEPT_SECRETS_FILE ".new", err);
 }
 
 static bool is_same(const struct keyset *a, const struct keyset *b)
@@ -48,11 +62,12 @@ static bool is_same(const struct keyset *a, const struct keyset *b)
 }
 
 /* The store lacks a key after a restore on a machine without the file. -EAGAIN: the store has changed. */
-WAITS static int put_back_keys(struct cloud *cloud, const struct keyset *kept, const struct keyset *stored)
+WAITS static int put_back_keys(struct cloud *cloud, const struct keyset *kept, const struct keyset *stored,
+                               const char *prefix)
 {
     int result = 0;
 
-    KEYSET_EACH(key, kept, MASTER_KEYS) {
+    KEYSET_EACH(key, kept, prefix) {
         const struct control_compare missing = {.kind = CONTROL_IF_MISSING, .key = key->key};
         const struct control_op put = {.kind = CONTROL_PUT, .key = key->key, .value = key->value};
 
@@ -76,9 +91,10 @@ WAITS static int replace_file(struct cloud *cloud, const struct keyset *stored, 
     if (rc && rc != -ENOENT && rc != -E_CORRUPT)
         return error_set(err, rc, "%s", why.text);
     bool is_own = rc == 0 && kept.summary.cluster == cloud->cluster_id;
-    rc = is_own ? put_back_keys(cloud, &kept, stored) : 0;
-    /* A node that has left erases the file. */
-    if (rc == 0 && !(is_own && is_same(&kept, stored)) && !cloud->etcd->retired)
+    rc = is_own ? put_back_keys(cloud, &kept, stored, MASTER_KEYS) : 0;
+    if (rc == 0 && is_own)
+        rc = put_back_keys(cloud, &kept, stored, DISKS_KMS_KEYS);
+    if (rc == 0 && !(is_own && is_same(&kept, stored)))
         rc = cloud_write_bytes(cloud, KEPT_SECRETS_FILE, dump, err);
     keyset_done(&kept);
     return rc;
@@ -106,16 +122,18 @@ int kept_secrets_save(struct cloud *cloud, struct error *err)
 {
     int lock;
 
-    if (!keeps_file(cloud->plan))
+    if (!keeps_file(cloud))
         return 0;
     int rc = ring_file_lock(cloud->plan->data, &lock, &(struct error){0});
     if (rc)
         return error_set(err, rc, "it cannot write " KEPT_SECRETS_FILE " now: %s", error_text(rc));
-    rc = save_once(cloud, err);
-    if (rc == -EAGAIN)
+    rc = -EAGAIN;
+    for (int round = 0; round < ROUNDS_MAX && rc == -EAGAIN; round++)
         rc = save_once(cloud, err);
     close(lock);
-    return rc;
+    /* The node may have left, or changed its roles, during the waits. */
+    int erased = kept_secrets_give_up(cloud, err);
+    return rc ? rc : erased;
 }
 
 WAITS static int look(void *cloud)
@@ -125,5 +143,5 @@ WAITS static int look(void *cloud)
 
 int kept_secrets_follow(struct cloud *cloud)
 {
-    return keeps_file(cloud->plan) ? cloud_every(cloud, "secrets.keep", look, LOOK_MS, RUN_AT_ONCE) : 0;
+    return keeps_file(cloud) ? cloud_every(cloud, "secrets.keep", look, LOOK_MS, RUN_AT_ONCE) : 0;
 }

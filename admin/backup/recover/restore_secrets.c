@@ -9,7 +9,9 @@
 #include "admin/backup/control/kept_secrets.h"
 #include "admin/backup/control/reconcile.h"
 #include "base/json.h"
+#include "base/record.h"
 #include "cluster/members/cluster_members.h"
+#include "proto/kms.pb-c.h"
 
 struct keeping {
     struct restore *r;
@@ -43,6 +45,30 @@ static bool has_master_key(const struct keyset *set, struct slice id)
     return keyset_find(set, slice_str(key)) != NULL;
 }
 
+static size_t count_materials(struct slice record)
+{
+    struct arena arena;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    const Rs__KmsKey *key = RECORD_UNPACK(&arena, rs__kms_key, record);
+    size_t count = key ? key->n_materials : 0;
+    arena_done(&arena);
+    return count;
+}
+
+/* 'is_ahead': the entry's source is from a later replacement than the records. */
+static bool is_wanted(const struct keyset *records, const struct control_entry *entry, bool is_ahead)
+{
+    const struct control_entry *own = keyset_find(records, entry->key);
+
+    /* A rotation appends a material, and keeps the earlier ones. */
+    if (slice_starts(entry->key, SLICE(DISKS_KMS_KEYS)))
+        return !own || count_materials(entry->value) > count_materials(own->value);
+    if (slice_starts(entry->key, SLICE(DISKS_KMS)))
+        return !own;
+    return is_ahead || (!own && slice_starts(entry->key, SLICE(MASTER_KEYS)));
+}
+
 static void take_from(struct keeping *k, const struct keyset *source)
 {
     struct keyset *records = &k->r->records;
@@ -54,7 +80,7 @@ static void take_from(struct keeping *k, const struct keyset *source)
                     (!has_master_key(records, id) || (k->unfinished && source->summary.time_us > k->time_us));
     for (const char *const *prefix = kept_secrets; *prefix; prefix++) {
         KEYSET_EACH(e, source, *prefix) {
-            if (is_ahead || (slice_starts(e->key, SLICE(MASTER_KEYS)) && !keyset_find(records, e->key)))
+            if (is_wanted(records, e, is_ahead))
                 keyset_set(records, e->key, e->value);
         }
     }

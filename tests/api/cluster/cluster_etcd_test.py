@@ -63,12 +63,13 @@ def main():
             wait(start(d))
             until('a member', lambda: 'has all changes, and a vote' in d.log(), 90)
             check(len(members(a)) == 4, members(a))
-            secrets = [d.data + '/tls/ca-key.pem', d.data + '/etcd/data/member/snap/db']
+            secrets = [d.data + '/tls/ca-key.pem', d.data + '/etcd/data/member/snap/db', d.data + '/control-secrets']
+            until('it has the file of secrets', lambda: os.path.exists(secrets[2]), 90)
             for number, secret in enumerate(secrets):
                 os.link(secret, f'{top}/same-blocks{number}')
             check('keys is erased' in run('leave', '--data', d.data, '--config', d.config))
             check(not any(map(os.path.exists, [*secrets, d.data + '/etcd'])) and member(d) is None)
-            check(os.path.getsize(top + '/same-blocks0') == os.path.getsize(top + '/same-blocks1') == 0)
+            check(not any(os.path.getsize(f'{top}/same-blocks{number}') for number in range(len(secrets))))
             check(sorted(m.split(', ')[2] for m in members(a)) == ['node1', 'node2', 'node3'], members(a))
             make_project(b, 'three')
             until('its certificate opens nothing', lambda: not members(a, d, status=1), 90)
