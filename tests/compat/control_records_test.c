@@ -4,8 +4,10 @@
 #include "base/env_kernel.h"
 #include "base/json.h"
 #include "admin/backup/control/control_backups.h"
+#include "admin/backup/control/kept_secrets.h"
 #include "admin/services.h"
 #include "admin/backup/control/reconcile.h"
+#include "cluster/cluster_ca.h"
 #include "cluster/drives/layout.h"
 #include "tests/lib/cases.h"
 
@@ -68,10 +70,41 @@ WAITS static void read_copy(struct env *env, void *arg)
     keyset_done(&copy);
 }
 
+/* The file of a control node after a replacement of secrets (docs/formats/secrets.md). */
+WAITS static void read_kept_secrets(struct env *env, void *arg)
+{
+    struct keyset kept = {0};
+    char key[CONTROL_KEY_MAX];
+
+    (void)env;
+    (void)arg;
+    assert_int_equal(kept_secrets_load("tests/compat", &kept, NULL), 0);
+    for (const char *const *prefix = kept_secrets; *prefix; prefix++)
+        assert_non_null(keyset_next(&kept, *prefix, NULL));
+    snprintf(key, sizeof key, MASTER_KEYS "%.*s",
+             SLICE_ARG(keyset_find(&kept, SLICE(REPLACED_MASTER_KEY))->value));
+    assert_int_equal(keyset_find(&kept, slice_str(key))->value.size, 32);
+    keyset_done(&kept);
+}
+
+static void replacement__a_stored_certificate_names_its_node(void **state)
+{
+    json_t *samples = json_load_file("tests/compat/secrets-replacement.json", 0, NULL);
+    const char *ca = json_text_of(json_object_get(samples, REPLACEMENT_KEY), "ca");
+    struct ca_holder holder;
+
+    (void)state;
+    assert_true(ca_holder_of(ca, json_text_of(samples, REPLACEMENT_KEY "/2"), &holder));
+    assert_int_equal(holder.node, 2);
+    json_decref(samples);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         KERNEL_CASE(records__an_unfinished_backup_and_a_pending_restore),
+        cmocka_unit_test(replacement__a_stored_certificate_names_its_node),
+        TEST_CASE("secrets__the_file_has_the_key_that_it_names", .on_kernel = read_kept_secrets),
         TEST_CASE("copy__takes_the_newer_ring_beside_it", .on_kernel = read_copy)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
