@@ -661,6 +661,7 @@ WAITS static void main_task(void *arg)
         kernel_stop(cloud->env);
         return;
     }
+    cloud_credentials_settle(cloud);
     cloud->ready = true;
     if (cloud->plan->sudo_user)
         data_share_credentials(cloud->plan->data);

@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "base/shell_quote.h"
 #include "admin/backup/control/reconcile.h"
+#include "cmd/node/cloud_fallback.h"
 #include "cmd/node/cloud_https.h"
 #include "cluster/members/certificates.h"
 #include "cluster/members/cluster_members.h"
@@ -564,7 +565,7 @@ WAITS static void retrust(struct cloud *cloud, const struct credential_file *fil
 }
 
 /* Replaces the URL on each line that has the same as the first such line. */
-WAITS static void readdress(struct cloud *cloud, const struct credential_file *file)
+WAITS static void replace_url(struct cloud *cloud, const struct credential_file *file)
 {
     struct arena *a = &cloud->arena;
     const char   *old = read_value(cloud, file->name, file->url_start);
@@ -577,6 +578,24 @@ WAITS static void readdress(struct cloud *cloud, const struct credential_file *f
     if (names_authority(cloud, url, file->rank) && !read_value(cloud, file->name, start))
         add_trust(cloud, file, url, trust_line(cloud, start, yaml_quote));
     retrust(cloud, file);
+}
+
+static bool postponed[CREDENTIAL_FILES];
+
+/* A start that can still return to the previous configuration changes no URL, since the file has the only copy of the old one. */
+WAITS static void readdress(struct cloud *cloud, const struct credential_file *file)
+{
+    if (!cloud->ready && fallback_is_possible())
+        postponed[file - credential_files] = true;
+    else
+        replace_url(cloud, file);
+}
+
+void cloud_credentials_settle(struct cloud *cloud)
+{
+    for (size_t i = 0; i < CREDENTIAL_FILES; i++)
+        if (postponed[i])
+            replace_url(cloud, &credential_files[i]);
 }
 
 void cloud_credentials_readdress(struct cloud *cloud)

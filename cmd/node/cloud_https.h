@@ -20,6 +20,8 @@ const char *cloud_scheme(const struct cloud *cloud);
 /* cloud_credentials.c: moves the credential files to HTTPS where that has become the rule, and back where the CA's
  * certificate has gone. They name the CA only where it has signed. */
 WAITS void cloud_credentials_secure(struct cloud *cloud);
+/* Once the start has succeeded: writes the URLs that a reload has changed. */
+WAITS void cloud_credentials_settle(struct cloud *cloud);
 
 /* dev_certificate.c: issues DATA/tls/public.pem, and first the CA if there is none. */
 int dev_certificate_issue(struct cloud *cloud, struct error *err);

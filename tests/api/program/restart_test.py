@@ -15,7 +15,8 @@ import threading
 import time
 from pathlib import Path
 
-from testkit.cloud import PASSWORD, PROGRAM, RANKS, Client, Cloud, Nodes, Process, Report, check, free_base, payload, until
+from testkit.cloud import (PASSWORD, PROGRAM, RANKS, Client, Cloud, Nodes, Process, Report, check, free_base, make_ca,
+                           make_cert, payload, until)
 
 RESTARTS = int(os.environ.get('RESTARTS', '3'))
 CLIENTS, ENOUGH = 6, 60
@@ -144,9 +145,15 @@ def keeps_previous_settings(top):
     node = Process(['node', '--config', str(config)], top + '/log', env={'RINGSTACK_TIMERS': 'reload=10'}).start()
     try:
         check(Client(base).login().call('PUT', '/load')[0] == 201)
+        make_ca(top, 'ca')
+        make_cert(top, 'ca', 'server')
+        public, tls = 'public-url = http://cloud.test\n', f'tls-cert = {top}/server.pem\ntls-key = {top}/server-key.pem\n'
+        openrc, own_url = Path(data, 'openrc'), f'export OS_AUTH_URL=http://127.0.0.1:{base}/v3\n'
+        openrc.write_text(own_url)
         with socket.create_server(('127.0.0.1', other + 1)):
             for text, why in ((good.replace(f'base = {base}', f'base = {other}'), f'listen on 127.0.0.1:{other + 1}'),
-                              (good + f'http-port = {other + 1}\n', 'http-port: '),
+                              (good + public + f'http-port = {other + 1}\n', 'http-port: '),
+                              (good + tls + f'http-port = {other + 1}\n', 'http-port: '),
                               (good + 'listen = 192.0.2.1\n', 'listen on 192.0.2.1'),
                               (good + 'password-rules = none\n', 'password'),
                               (good.replace(data, top + '/no/data'), 'cannot make'),
@@ -155,16 +162,18 @@ def keeps_previous_settings(top):
                 check(re.search('restart_failed.*' + why, refused(node)))
                 next_ready(node.process)
                 check(Client(base).login().call('GET', '/load')[0] == 204)
+                check(openrc.read_text() == own_url, openrc.read_text())
                 until('health tells of it', lambda w=why: re.search('could not reload.*' + w, health(data)))
         config.write_text(good)
         policy.write_text('{')
         refused(node)
         policy.write_text('')
         # The sockets of the previous address hold the same ports.
-        config.write_text(good + f'listen = 0.0.0.0\nhttp-port = {other + 1}\n')
+        config.write_text(good + public + f'listen = 0.0.0.0\nhttp-port = {other + 1}\n')
         node.process.send_signal(signal.SIGUSR2)
         next_ready(node.process)
         socket.create_connection(('127.0.0.2', other + 1)).close()
+        check('http://cloud.test' in openrc.read_text())
         until('health is content', lambda: (said := health(data)) and 'could not reload' not in said)
     finally:
         node.stop()
