@@ -189,12 +189,18 @@ int drive_report_set_disks(struct drive_report *report, const struct physical_di
     return 0;
 }
 
+/* A hypervisor may show its virtual disks behind an emulated MegaRAID, which has no members. */
+static bool is_emulated(const char *model)
+{
+    return slice_starts(slice_str(model), SLICE("QEMU "));
+}
+
 /* A disk that a RAID controller passes through has counts of its own. Silence changes nothing. */
 static enum raid_kind judge_raid(const struct reported_disk *disk, const struct smart_reading *reading)
 {
     bool is_bare = reading->model[0] && !reading->asleep && !disk->is.ata && !disk->smart.known;
 
-    if (reading->has_counts)
+    if (reading->has_counts || is_emulated(reading->model))
         return RAID_NONE;
     if (reading->raid == RAID_NONE && disk->raid == RAID_NONE && !is_bare)
         return RAID_NONE;

@@ -227,6 +227,8 @@ static void logical_disks__are_told_from_plain_ones(void **state)
         RAID_CCISS);
     assert_int_equal(raid_of(RAID_OTHER, parse("{'model_name': 'ANY data'}")), RAID_OTHER);
     assert_int_equal(raid_of(RAID_NONE, parse("{'model_name': 'QEMU HARDDISK'}")), RAID_NONE);
+    assert_int_equal(raid_of(RAID_OTHER, parse("{'scsi_vendor': 'QEMU', 'scsi_product': 'QEMU HARDDISK'}")),
+                     RAID_NONE);
     assert_int_equal(raid_of(RAID_OTHER, read_sample("sas-healthy")), RAID_NONE);
     assert_int_equal(raid_of(RAID_OTHER, read_sample("ata-asleep")), RAID_NONE);
 }
