@@ -124,6 +124,8 @@ static int check_cluster(struct roll *r, const json_t *status)
 {
     json_int_t held = number_of(json_object_get(status, "rebuild"), "roll");
 
+    if (!json_object_get(status, "version")) /* A node of release 0.5 cannot hold the turn for a roll. */
+        return fail(r, "the running node's release does not support this command; upgrade and restart it");
     if (held)
         return fail(r,
                     "another roll is at node %lld; if that one has stopped, see to the machine and run: "

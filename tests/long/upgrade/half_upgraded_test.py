@@ -29,7 +29,8 @@ ASK_NO_NODE = {('dev',), ('doctor',), ('cluster', 'init')}
 END_THE_DRILL = {('cluster', 'shutdown'), ('cluster', 'reset-admin')}
 NEW_COMMANDS = ('cluster plain-http', 'user keys admin', 'user hand-over admin', 'exposure', 'encryption status',
                 'encryption on --all', 'encryption off --all', 'activity-log show',
-                'activity-log set --keep-days 400')
+                'activity-log set --keep-days 400', 'prices', 'cluster replace-secrets', 'cluster two-rooms',
+                'cluster set-zone 2 1')
 
 
 class Operator:
@@ -259,6 +260,13 @@ def other_commands(op):
 def new_commands(op):
     for words in NEW_COMMANDS if op.nodes_are_old else ():
         check('upgrade' in (refusal := op.run(*words.split(), status=1).stderr), refusal)
+    if op.nodes_are_old:
+        config = Path(op.first.dir, 'conf')
+        before = config.read_text()
+        refusal = op.run('cluster', 'set-node-address', op.first.address + ':7777', '--config', config, status=1).stderr
+        check('upgrade' in refusal and config.read_text() == before, refusal)
+        refusal = op.run('cluster', 'roll', '--data', op.first.data, '--', 'true', '{node}', status=1).stderr
+        check('upgrade' in refusal, refusal)
 
 
 def no_command_is_left_out(op):
@@ -301,6 +309,14 @@ def weigh(machine, node, weight):
         check(done.returncode == 0 or 'changed concurrently; try again' in done.stderr, done)
         return done.returncode == 0
     until('the weight is applied', is_applied, 30)
+
+
+def test_roll(a, c):
+    """An upgraded node takes one of the previous release."""
+    a.command('cluster', 'roll', '--data', a.data, '--node', c.node, '--settle', 1, '--',
+              'sh', '-c', '>$0', ROOM + '/rolled-{node}')
+    check(Path(ROOM, f'rolled-{c.node}').exists())
+    check(json.loads(a.command('cluster', 'auto-rebuild', '--json').stdout)['maintenance'] == [])
 
 
 def test_moving(a, b, c):
@@ -360,6 +376,8 @@ def main():
         with report.test('half_upgraded__one_missed_answer_is_not_down'):
             test_silent(a, b, c)
             rack.in_service()
+        with report.test('half_upgraded__a_roll_takes_an_old_node'):
+            test_roll(a, c)
         with report.test('half_upgraded__no_stop_while_a_ring_moves_to_a_third_machine'):
             test_moving(a, b, c)
         with report.test('half_upgraded__health_warns_after_an_hour'):
