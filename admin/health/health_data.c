@@ -308,8 +308,8 @@ static void check_rebuild(const struct judging *j)
         if (json_array_size(json_object_get(ring, "held_back")))
             found(j, CHECK_REBUILD_HELD_BACK, HEALTH_WARN,
                   subject_named(KIND_RING, "%s", json_text_of(ring, "name")),
-                  health_drives_serve(j) ? "every drive is in service; 'ringstack cluster rebuild' shows "
-                                           "which drives the ring still waits for"
+                  health_drives_serve(j) ? "every drive is in service; 'ringstack cluster auto-rebuild' "
+                                           "shows which drives the ring still waits for"
                                          : "bring back or replace what is down",
                   "ring %s is not being rebuilt: %s", json_string_value(json_object_get(ring, "name")),
                   json_string_value(json_object_get(ring, "why")));
