@@ -20,7 +20,6 @@ COUNTER(mend_blobs_checked, "Blobs looked at by scans and catch-ups.");
 enum {
     SETTLE_MS = 1000,     /* For a write or a deletion that was seen half done. */
     LONG_BATCH_MS = 1000, /* From then on, a batch looks whether it is still worth finishing. */
-    LEFTOVERS_MAX = 64,   /* A walk's first incomplete blobs, which may be those of killed writes. */
     RECENT_CHECKERS = 2,  /* Drives that check each new blob: the first may lack it. */
     CATCH_UP_REST = 4,    /* After a catch-up a drive rests at least so many times as long as it took, ... */
     SCAN_REST = 20        /* ... and after a scan. */
@@ -153,21 +152,6 @@ static bool is_of_removed_policy(const struct mend *mend, const struct mend_look
     return policy && policy->removed;
 }
 
-/* Is it worth asking whether a row names the blob? Otherwise repair sorts out garbage, and takes it off the count. */
-static bool may_be_garbage(const struct mend *mend, const struct mend_device *d, const struct mend_look *look,
-                           enum mend_health health)
-{
-    if (health == MEND_LOST)
-        return true;
-    if (look->answered != mend_all(look))
-        return false;
-    if (mend->paused)
-        return true;
-    /* Neither a rebuild's many blobs nor a row that answers late may hold up repair. */
-    return health == MEND_ENDANGERED && d->walk.incomplete < LEFTOVERS_MAX &&
-           env_now(mend->env) - d->walk.asked_at < LONG_BATCH_MS * NS_PER_MS;
-}
-
 /* What this drive counts the blob as. A write or a deletion in progress is no damage. */
 WAITS static enum mend_health count(struct mend *mend, struct mend_device *d, const struct mend_look *look,
                                     enum mend_health health)
@@ -185,7 +169,8 @@ WAITS static enum mend_health count(struct mend *mend, struct mend_device *d, co
         d->walk.unsettled = true;
         return MEND_HEALTHY;
     }
-    bool doubtful = may_be_garbage(mend, d, look, health);
+    /* Otherwise repair sorts out what nobody needs, and takes it off the count. */
+    bool doubtful = health == MEND_LOST || (mend->paused && look->answered == mend_all(look));
     enum mend_need need = doubtful ? mend_current(mend, d, look->blob) : MEND_NEEDED;
     if (need == MEND_UNNEEDED)
         return MEND_HEALTHY;

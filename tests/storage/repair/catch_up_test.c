@@ -114,39 +114,6 @@ static void count__an_unreadable_blob_that_may_be_needed_is_not_healthy(struct w
     }
 }
 
-WAITS static int never_named(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner,
-                             bool *ret_named)
-{
-    (void)ctx, (void)blob, (void)owner;
-    *ret_named = false;
-    return 0;
-}
-
-WAITS static int never_named_slowly(void *ctx, const uint8_t blob[BLOB_ID_BYTES],
-                                    const struct blob_owner *owner, bool *ret_named)
-{
-    int rc = task_sleep(1500 * NS_PER_MS);
-
-    return rc ? rc : never_named(ctx, blob, owner, ret_named);
-}
-
-/* The writer was killed after one copy. Repair is busy, so the walk shows its count before it ends. */
-static void count__the_leftover_of_a_write_is_not_endangered(struct world *w)
-{
-    uint32_t chunks;
-
-    write_named_ahead(w);
-    for (uint32_t d = w->policy.k; d < w->devices; d++)
-        assert_int_equal(blob_store_delete(w->device[d]->blobs, named_ahead, &chunks), 0);
-    int64_t unnamed = counter_value("mend_blobs_unnamed");
-    struct mend *mend = outage_mend(
-        w, (struct mend_options){.again_ms = 300, .named = never_named_slowly, .current = never_named});
-    AWAIT(outage_status(mend).blobs_endangered || counter_value("mend_blobs_unnamed") > unnamed);
-    uint64_t endangered = outage_status(mend).blobs_endangered;
-    mend_free(mend);
-    assert_int_equal(endangered, 0);
-}
-
 /* The cursor's time of the next scan, and nothing else in it. */
 WAITS static void postpone_scan(struct world *w, struct device *device, uint64_t ms)
 {
@@ -203,7 +170,6 @@ int main(void)
         READY_CASE(catch_up__costs_what_was_missed, "replicated-3", 3),
         READY_CASE(count__a_blob_being_written_is_not_lost, "ec-4-2", 6),
         READY_CASE(count__an_unreadable_blob_that_may_be_needed_is_not_healthy, "ec-4-2", 6),
-        READY_CASE(count__the_leftover_of_a_write_is_not_endangered, "replicated-3", 3),
         WORLD_CASE(scan__keeps_its_period_when_clocks_are_set_back, "replicated-3", 3),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
