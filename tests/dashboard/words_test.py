@@ -13,7 +13,7 @@ COMPUTED = 'state.', 'did.', 'didNot.', 'the.', 'event.', 'kept.', 'flow.', 'ops
 # What Korean writes in Latin letters too: names of products, formats, units, keys and roles.
 TERMS = set("""
 ACL ACME API ARN ASCII AWS CA CD CIDR CLI CORS CPU CSV DHCP DNS ETag HTTP HTTPS IAM ICMP ID IKE IP IPsec IPv4 IPv6 ISO JSON KMS MAC MTU NAT OAuth
-OVA OVF PCI PEM PKCS QR ROM S3 SDK SNAT SSD SSE SSH STARTTLS TCP TLS TOTP UDP UEFI URL UTC VPN ZIP KiB MiB GiB p99
+OVA OVF PCI PEM PKCS QR RAID ROM S3 SDK SNAT SSD SSE SSH STARTTLS TCP TLS TOTP UDP UEFI URL UTC VPN ZIP KiB MiB GiB p99
 Go JavaScript Microsoft MinIO MkDocs Proxmox Python Ringstack Swift VE aws boto3 cloud-init debian gzip libvirt make openrc openstack ping qcow2 raw
 rclone ringstack s3cmd ssh swift ubuntu xz Ctrl Esc Shift admin member reader root compute control proxy storage
 """.split())
