@@ -120,18 +120,17 @@ static int listener_of(struct env *env, int fd, const char *address, const struc
 static int listener_open(struct env *env, const char *address, bool floating, struct listener **ret_listener, struct error *err)
 {
     struct sockaddr_storage bound = { 0 };
+    struct error            why = { 0 };
 
     if (env->dead)
         return error_set(err, -ECANCELED, "the process is stopping");
     int fd = heir_take(address, &bound);
     if (fd < 0)
-        fd = socket_listen(address, floating, &bound, &(struct error) { 0 });
-    if (fd == -EADDRINUSE)   /* As when a reload changes 127.0.0.1 to 0.0.0.0. */
-        heir_release(address);
+        fd = socket_listen(address, floating, &bound, &why);
+    if (fd == -EADDRINUSE && heir_release(address))   /* As when a reload changes 127.0.0.1 to 0.0.0.0. */
+        fd = socket_listen(address, floating, &bound, &why);
     if (fd < 0)
-        fd = socket_listen(address, floating, &bound, err);
-    if (fd < 0)
-        return fd;
+        return error_set(err, fd, "%s", why.text);
     int rc = listener_of(env, fd, address, &bound, ret_listener);
     return rc ? error_set(err, rc, "cannot listen on %s: %s", address, error_text(rc)) : 0;
 }

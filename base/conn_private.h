@@ -50,7 +50,7 @@ struct listener {
 void heir_add(struct listener *listener);
 void heir_remove(struct listener *listener);
 int  heir_take(const char *address, struct sockaddr_storage *ret_bound);
-void heir_release(const char *address);   /* Closes the inherited sockets on that port which nobody has taken. */
+bool heir_release(const char *address);   /* Closes the inherited sockets on that port which nobody has taken. False: there is none. */
 
 int conn_of_socket(struct kernel *kernel, int fd, const struct sockaddr_storage *peer, struct conn **ret_conn);   /* Owns 'fd'. */
 

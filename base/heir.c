@@ -107,9 +107,10 @@ int heir_take(const char *address, struct sockaddr_storage *ret_bound)
     return -1;
 }
 
-void heir_release(const char *address)
+bool heir_release(const char *address)
 {
     const char *port = strrchr(address, ':');
+    bool        released = false;
 
     for (uint32_t i = 0; port && i < inherited_count; i++) {
         const char *held = strrchr(inherited[i].address, ':');
@@ -118,7 +119,9 @@ void heir_release(const char *address)
             continue;
         close(inherited[i].fd);
         inherited[i].fd = -1;
+        released = true;
     }
+    return released;
 }
 
 void heir_settle(void)
